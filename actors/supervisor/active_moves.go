@@ -3,6 +3,7 @@ package supervisor
 import (
 	"slices"
 
+	"github.com/troupe-mq/troupe/raft"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
@@ -11,6 +12,13 @@ const (
 	maxSmallRestores = 256
 	// maxSmallRestoreBytes bounds Limits.SmallRestoreBytes, all of which can be in memory at once.
 	maxSmallRestoreBytes = 16 << 20
+
+	// lookaheadSeconds is the copying time that the restores to a node should have left. It is about
+	// twice the time from the start of a restore until its first data.
+	lookaheadSeconds = 4
+	// maxLookaheadRestores bounds the restores to one node up to which the lookahead adds more.
+	// Their minimum windows of two chunks then equal the largest download budget (ADR 4).
+	maxLookaheadRestores = 32
 )
 
 // activeMoves counts the running, non-stalled reassignments of one moveClass against Limits.
@@ -19,9 +27,15 @@ type activeMoves struct {
 	remainingBytes int64
 	pinned         bool                    // a pinned partition is moving, so optional moves wait
 	incoming       map[metadata.NodeID]int // pending replicas per node
-	restored       map[metadata.NodeID]int // subset of incoming that are restores, except small ones
+	restores       map[metadata.NodeID]nodeRestores
+}
 
-	smallRestoreBytes map[metadata.NodeID]int64 // total cost of the small restores per node
+// nodeRestores sums the restores to one node.
+type nodeRestores struct {
+	count     int
+	bytesLeft int64
+	large     int   // subset of count
+	smallCost int64 // of the others
 }
 
 // moveClass identifies the moves that share Limits.
@@ -34,21 +48,42 @@ type moveClass struct {
 type moveLoad struct {
 	class     moveClass
 	to        []metadata.NodeID
+	bytesLeft int64
 	isRestore bool
-	isSmall   bool  // only restores are small
-	smallCost int64 // see smallRestoreCost
+
+	// These fields apply only to restores.
+	isSmall      bool
+	smallCost    int64 // its share of Limits.SmallRestoreBytes
+	mayLookAhead bool  // it may start early; see nodeRestores.admits
 }
 
 // loadOf returns the load of a move of p that has the given bytes left to copy.
 func (s *Supervisor) loadOf(
 	in Input, p *metadata.Partition, to []metadata.NodeID, isRestore bool, bytesLeft int64,
 ) moveLoad {
-	load := moveLoad{to: to, isRestore: isRestore}
+	load := moveLoad{to: to, bytesLeft: bytesLeft, isRestore: isRestore}
 	load.class.throttled = in.Image.IsThrottled(p, to...)
-	if isRestore {
-		load.class.urgent = rejectsWrites(in, p)
-		load.smallCost, load.isSmall = s.smallRestoreCost(in, p, to, bytesLeft)
+	if !isRestore {
+		return load
 	}
+	load.class.urgent = rejectsWrites(in, p)
+
+	// Only PerNode limits these restores. Throttled ones could occupy a budget indefinitely.
+	// Those without a usable quorum count as stalled, so every round would spend it again.
+	_, isSizeKnown := s.transfers.reports[p.RaftGroup]
+	if !isSizeKnown || load.class.throttled || !hasUsableQuorum(in, p.CurrentVoters()) {
+		return load
+	}
+
+	// Even an empty replica takes about two seconds to join, so limiting small restores to PerNode
+	// would leave the disk and the network idle.
+	budget := s.limits.SmallRestoreBytes
+	minCost := (budget + maxSmallRestores - 1) / maxSmallRestores
+	load.isSmall = bytesLeft < budget/int64(s.limits.PerNode)
+	load.smallCost = max(bytesLeft, minCost)
+
+	// A log that fits in its snapshot bypasses the rate limiter, so only the budget paces it.
+	load.mayLookAhead = bytesLeft > raft.DefaultChunkBytes
 	return load
 }
 
@@ -88,9 +123,8 @@ func newMovesByClass() movesByClass {
 	all := movesByClass{}
 	for _, class := range []moveClass{{}, {urgent: true}, {throttled: true}, {throttled: true, urgent: true}} {
 		all[class] = &activeMoves{
-			incoming:          make(map[metadata.NodeID]int),
-			restored:          make(map[metadata.NodeID]int),
-			smallRestoreBytes: make(map[metadata.NodeID]int64),
+			incoming: make(map[metadata.NodeID]int),
+			restores: make(map[metadata.NodeID]nodeRestores),
 		}
 	}
 	return all
@@ -130,28 +164,6 @@ func (s *Supervisor) countActiveMoves(in Input) movesByClass {
 	return all
 }
 
-// smallRestoreCost reports whether a restore of p with the given bytes left to copy is small and,
-// if so, returns its share of Limits.SmallRestoreBytes. Even an empty replica takes about two
-// seconds to join, so limiting such restores to PerNode would leave the disk and the network idle.
-func (s *Supervisor) smallRestoreCost(
-	in Input, p *metadata.Partition, to []metadata.NodeID, remainingBytes int64,
-) (cost int64, isSmall bool) {
-	budget := s.limits.SmallRestoreBytes
-	_, isSizeKnown := s.transfers.reports[p.RaftGroup]
-	if !isSizeKnown || remainingBytes >= budget/int64(s.limits.PerNode) {
-		return 0, false
-	}
-
-	// Throttled restores could occupy the budget indefinitely. Restores without a usable quorum
-	// count as stalled once started, so every round would spend the whole budget again.
-	if in.Image.IsThrottled(p, to...) || !hasUsableQuorum(in, p.CurrentVoters()) {
-		return 0, false
-	}
-
-	minCost := (budget + maxSmallRestores - 1) / maxSmallRestores
-	return max(remainingBytes, minCost), true
-}
-
 // add counts a move. A small restore delays other moves only to the same nodes.
 func (m *activeMoves) add(load moveLoad, remainingBytes int64) {
 	if !load.isSmall {
@@ -161,19 +173,30 @@ func (m *activeMoves) add(load moveLoad, remainingBytes int64) {
 
 	for _, n := range load.to {
 		m.incoming[n]++
-		switch {
-		case load.isSmall:
-			m.smallRestoreBytes[n] += load.smallCost
-		case load.isRestore:
-			m.restored[n]++
+		if load.isRestore {
+			m.restores[n] = m.restores[n].plus(load)
 		}
 	}
 }
 
-// canStart reports whether another move fits within l.
-func (m *activeMoves) canStart(l Limits, reason Reason, load moveLoad) bool {
+func (r nodeRestores) plus(load moveLoad) nodeRestores {
+	r.count++
+	r.bytesLeft += load.bytesLeft
+	if load.isSmall {
+		r.smallCost += load.smallCost
+	} else {
+		r.large++
+	}
+	return r
+}
+
+// canStart reports whether another move fits within the limits.
+func (s *Supervisor) canStart(m *activeMoves, reason Reason, load moveLoad) bool {
+	l := s.limits
 	if load.isRestore {
-		return !slices.ContainsFunc(load.to, func(n metadata.NodeID) bool { return !m.canRestoreTo(l, n, load) })
+		return !slices.ContainsFunc(load.to, func(n metadata.NodeID) bool {
+			return !m.restores[n].admits(l, load, s.transfers.recoveryRate(n))
+		})
 	}
 
 	isAtLimit := m.moves >= l.Moves || m.remainingBytes > l.Bytes
@@ -184,10 +207,17 @@ func (m *activeMoves) canStart(l Limits, reason Reason, load moveLoad) bool {
 	return !slices.ContainsFunc(load.to, func(n metadata.NodeID) bool { return m.incoming[n] >= l.PerNode })
 }
 
-// canRestoreTo reports whether another restore to node n fits within l.
-func (m *activeMoves) canRestoreTo(l Limits, n metadata.NodeID, load moveLoad) bool {
-	if load.isSmall {
-		return m.smallRestoreBytes[n]+load.smallCost <= l.SmallRestoreBytes
+// admits reports whether another restore may start on a node that receives bytesPerSecond.
+func (r nodeRestores) admits(l Limits, load moveLoad, bytesPerSecond float64) bool {
+	// Restores share the link equally, so they tend to finish together. Their successors must start
+	// before that, or the link would be idle while these join their Raft groups.
+	endsSoon := float64(r.bytesLeft) < bytesPerSecond*lookaheadSeconds
+	if load.mayLookAhead && endsSoon && r.count < maxLookaheadRestores {
+		return true
 	}
-	return m.restored[n] < l.PerNode
+
+	if load.isSmall {
+		return r.smallCost+load.smallCost <= l.SmallRestoreBytes
+	}
+	return r.large < l.PerNode
 }

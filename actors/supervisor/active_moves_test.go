@@ -68,6 +68,7 @@ type restoreFixture struct {
 	supervisor *Supervisor
 	reports    []Report // by partition index
 	recent     []metadata.NodeID
+	seconds    float64 // between rounds
 }
 
 // newRestoreFixture creates a partition for each log size. The later topics have as many
@@ -76,6 +77,7 @@ func newRestoreFixture(t *testing.T, logBytes []int64, laterTopics ...string) *r
 	f := &restoreFixture{
 		testCluster: newTestCluster(t, testNodes(3, 0)...),
 		supervisor:  New(DefaultLimits.WithRebuildRate(64 << 20)),
+		seconds:     1,
 	}
 	f.createTopic("lost", slices.Repeat([][]metadata.NodeID{{1, 2, 3}}, len(logBytes))...)
 	for _, name := range laterTopics {
@@ -98,7 +100,7 @@ func (f *restoreFixture) runRound() (topics []string) {
 		Image:   f.image(),
 		Usable:  func(n metadata.NodeID) bool { return f.usable(n) && !slices.Contains(f.recent, n) },
 		Recent:  f.recent,
-		Seconds: 1,
+		Seconds: f.seconds,
 		Reports: f.reports,
 	})
 
@@ -141,6 +143,7 @@ func TestRestoresAreLimitedBySize(t *testing.T) {
 			f.expectRestores(0)
 
 			f.completeMoves()
+			f.seconds = 3600 // too slow for the lookahead
 			f.expectRestores(c.want)
 		})
 	}
@@ -165,6 +168,7 @@ func TestRestoresFallBackToPerNodeLimit(t *testing.T) {
 
 func TestRestoreStartsWhilePreviousCopyAwaitsPromotion(t *testing.T) {
 	f := newRestoreFixture(t, slices.Repeat([]int64{1 << 30}, 10))
+	f.seconds = 30 // too slow for the lookahead
 	f.expectRestores(DefaultLimits.PerNode)
 	replicas := f.image().Partition("lost", 0).Replicas
 	learner := replicas[slices.IndexFunc(replicas, func(r metadata.Replica) bool { return r.Pending })].ID
@@ -240,4 +244,53 @@ func TestBalancingWaitsForStableConnection(t *testing.T) {
 	if len(out.Reasons) > 0 {
 		t.Errorf("got moves %v, want none", out.Reasons)
 	}
+}
+
+// reportCopied reports that each running restore has received the given bytes.
+func (f *restoreFixture) reportCopied(bytes int64) {
+	for i, p := range f.image().Topics["lost"].Partitions {
+		for _, r := range p.Replicas {
+			if r.Pending {
+				f.reports[i].Matches = []Match{{Replica: r.ID, Upto: 1, MissingBytes: f.reports[i].Bytes - bytes}}
+			}
+		}
+	}
+}
+
+func TestRestoresStartBeforeLinkBecomesIdle(t *testing.T) {
+	const mib = 1 << 20
+	tests := []struct {
+		name        string
+		logBytes    int64
+		wantFirst   int
+		copiedBytes int64 // by each of the first restores, in one second
+		wantNext    int
+	}{
+		{name: "nine seconds left", logBytes: 100 * mib, wantFirst: 4, copiedBytes: 10 * mib, wantNext: 0},
+		{name: "three seconds left", logBytes: 100 * mib, wantFirst: 4, copiedBytes: 25 * mib, wantNext: 1},
+		{name: "one second left", logBytes: 100 * mib, wantFirst: 4, copiedBytes: 50 * mib, wantNext: 6},
+		{name: "count is bounded", logBytes: mib, wantFirst: 16, copiedBytes: mib / 8 * 7, wantNext: 32 - 16},
+	}
+
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			f := newRestoreFixture(t, slices.Repeat([]int64{test.logBytes}, 100))
+			f.expectRestores(test.wantFirst)
+
+			f.reportCopied(test.copiedBytes)
+
+			f.expectRestores(test.wantNext)
+		})
+	}
+}
+
+func TestRestoresThatBypassRateLimitDoNotStartEarly(t *testing.T) {
+	const logBytes = 32 << 10
+	f := newRestoreFixture(t, slices.Repeat([]int64{logBytes}, 100))
+	f.supervisor = New(DefaultLimits.WithRebuildRate(1 << 20))
+	f.expectRestores(8)
+
+	f.completeMoves()
+
+	f.expectRestores(8)
 }

@@ -12,6 +12,7 @@ import (
 // Limits bounds concurrent reassignments. Restores of lost replicas are limited only by PerNode
 // and SmallRestoreBytes, counting only other restores, so repairs never wait for rebalancing.
 // Likewise, the restores of partitions that reject writes count only each other.
+// Restores exceed these limits if the link would otherwise become idle; see nodeRestores.admits.
 type Limits struct {
 	Moves         int   // partitions being reassigned
 	PerNode       int   // incoming replicas per node
@@ -21,7 +22,7 @@ type Limits struct {
 	// without progress after which a move stops counting against the limits.
 	StallSeconds float64
 	// SmallRestoreBytes is the data that the small restores to one node may have left to copy. It
-	// replaces PerNode for them; see smallRestoreCost. If it is zero, no restore is small.
+	// replaces PerNode for them; see loadOf. If it is zero, no restore is small.
 	SmallRestoreBytes int64
 }
 
@@ -269,7 +270,7 @@ func (s *Supervisor) selectMovesToStart(in Input, moves []Move) (started []int) 
 		p := in.Image.RaftGroup(m.RaftGroup)
 		to := m.destinationNodes(in.Image)
 		load := s.loadOf(in, p, to, m.Reason == ReasonRestore, s.transfers.logBytes(m.RaftGroup))
-		if active[load.class].canStart(s.limits, m.Reason, load) {
+		if s.canStart(active[load.class], m.Reason, load) {
 			active.add(load, 0)
 			started = append(started, i)
 		}

@@ -275,6 +275,18 @@ func (t *transferTracker) recoveringNodes() (all []backlog.Recovery) {
 	return all
 }
 
+// recoveryRate returns the bytes per second that a node's catch-ups and rebuilds received in the
+// last round.
+func (t *transferTracker) recoveryRate(n metadata.NodeID) float64 {
+	g := t.recoveries[n]
+	if g == nil {
+		return 0
+	}
+
+	// Leaders publish their progress about once per tick, so a shorter round would inflate the rate.
+	return float64(g.round.change.Received) / max(g.round.change.Seconds, TickInterval.Seconds())
+}
+
 func (t *transferTracker) logBytes(s storage.RaftGroupID) int64 { return t.reports[s].Bytes }
 
 // pendingTransfers returns the transfers to the pending replicas of p.
