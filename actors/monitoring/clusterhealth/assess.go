@@ -35,6 +35,8 @@ type Snapshot struct {
 	emptyDisks map[metadata.NodeID]bool
 	unreported []metadata.NodeID // see ConfirmISRs
 	faults     faultIndex        // of the nodes and their reports; set by Assess
+
+	stalledLeaders map[storage.RaftGroupID]metadata.NodeID // set by Assess
 }
 
 // SetEmptyDisks records the nodes that run without their data. Although connected, they count as
@@ -173,6 +175,7 @@ func (snap Snapshot) Assess() Cluster {
 
 	// The problems of partitions refer to the faults of the nodes, so they are assessed last.
 	snap.faults = indexFaults(slices.Clone(c.Problems))
+	snap.stalledLeaders = snap.findStalledLeaders()
 	snap.assessPartitions(&c)
 	c.Problems = append(c.Problems, snap.assessListeners()...)
 	c.Problems = append(c.Problems, assessRacks(snap.Image)...)
@@ -358,8 +361,7 @@ func (snap Snapshot) assessPartition(part *metadata.Partition, c *Cluster) {
 		c.Partitions.Leaderless++
 		up := snap.votersUp(part)
 		causedBy = snap.nodesPreventingElection(part, up)
-		problem(Leaderless, "%s",
-			cmp.Or(snap.describeLostQuorum(part, up), "quorum is available; election in progress"))
+		problem(Leaderless, "%s", snap.describeLeaderless(part, up))
 	case len(lagging) > 0:
 		c.Partitions.UnderReplicated++
 		causedBy = snap.nodesCausingLag(part, lagging)
@@ -470,6 +472,17 @@ func (snap Snapshot) mayBeRecovered(part *metadata.Partition, l Leader) bool {
 	return slices.ContainsFunc(snap.Image.Recoveries, func(r metadata.Recovery) bool {
 		return slices.ContainsFunc(r.RaftGroups, isThisGroup)
 	})
+}
+
+// describeLeaderless returns the reason why a partition has no leader.
+func (snap Snapshot) describeLeaderless(part *metadata.Partition, up []metadata.NodeID) string {
+	if reason := snap.describeLostQuorum(part, up); reason != "" {
+		return reason
+	}
+	if awaited := snap.awaitedNodes(part); awaited != nil {
+		return "its new leader waits for the catch-up of " + snap.formatNodes(awaited)
+	}
+	return "quorum is available; election in progress"
 }
 
 // describeLostQuorum returns the reason why a partition has no quorum, or "" if it has one.

@@ -2,6 +2,7 @@ package clusterhealth
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -9,6 +10,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/monitoring/backlog"
 	"github.com/troupe-mq/troupe/actors/monitoring/diagnosis"
 	"github.com/troupe-mq/troupe/raft/metadata"
+	"github.com/troupe-mq/troupe/storage"
 )
 
 // diagnose applies the shared diagnosis rules to an assessment, and appends a finding for each kind
@@ -98,7 +100,8 @@ func (snap Snapshot) isLagExplained(node metadata.NodeID, part *metadata.Partiti
 	return i >= 0 && snap.faults.problems[i].Kind != Lagging
 }
 
-// PartitionEvidence returns the replication state of a partition. It requires no reports.
+// PartitionEvidence returns the replication state of a partition. Only AwaitedNodes requires
+// reports.
 func (snap Snapshot) PartitionEvidence(part *metadata.Partition) diagnosis.Partition {
 	e := diagnosis.Partition{Leader: -1, Voters: nodeIDs(VoterNodes(part))}
 	e.Topic, e.Partition = part.Topic, part.Index
@@ -106,11 +109,43 @@ func (snap Snapshot) PartitionEvidence(part *metadata.Partition) diagnosis.Parti
 		e.Leader = int32(l.Node)
 		e.InSync = len(l.InSync)
 		e.OutOfSync = nodeIDs(notInSync(part, l))
+	} else if awaited := snap.awaitedNodes(part); awaited != nil {
+		e.AwaitedNodes = nodeIDs(awaited)
 	}
 	if t := snap.Image.Topics[part.Topic]; t != nil && part.RaftGroup != metadata.MetaRaftGroup {
 		e.MinISR = t.MinISR(part)
 	}
 	return e
+}
+
+// findStalledLeaders returns the new leaders that have been unable to commit for StallThresholdMS.
+// Such a leader is not announced, so its partition appears to have none.
+func (snap Snapshot) findStalledLeaders() map[storage.RaftGroupID]metadata.NodeID {
+	leaders := map[storage.RaftGroupID]metadata.NodeID{}
+	for _, node := range slices.Sorted(maps.Keys(snap.Reports)) {
+		for _, s := range snap.Reports[node].Stalls {
+			if s.Phase == BecomingLeader {
+				leaders[s.RaftGroup] = node
+			}
+		}
+	}
+	return leaders
+}
+
+// awaitedNodes returns the recovering followers of a partition with a stalled new leader.
+func (snap Snapshot) awaitedNodes(part *metadata.Partition) (awaited []metadata.NodeID) {
+	leader, isStalled := snap.stalledLeaders[part.RaftGroup]
+	if !isStalled {
+		return nil
+	}
+
+	up := snap.votersUp(part)
+	for _, r := range snap.Reports[snap.MetaLeader].Recovering {
+		if node := metadata.NodeID(r.Node); node != leader && slices.Contains(up, node) {
+			awaited = append(awaited, node)
+		}
+	}
+	return awaited
 }
 
 func nodeIDs(nodes []metadata.NodeID) []int32 {

@@ -69,3 +69,57 @@ func TestRecoveryOmitsOutdatedMeasurements(t *testing.T) {
 		}
 	}
 }
+
+// newSecondCrashCluster returns a cluster in which node 1 has crashed during the catch-up of node
+// 3, and t-0 has no leader.
+func newSecondCrashCluster(t *testing.T) *testCluster {
+	c := newTestCluster(t)
+	c.kill(1)
+	c.MetaLeader = 2
+	c.leaders[c.Image.Partition("t", 0).RaftGroup] = Leader{}
+
+	progress := backlog.Estimate{
+		State: backlog.Shrinking, Replicas: 1, Bytes: 40 << 20, BytesPerSecond: 2 << 20, Seconds: 20,
+	}
+	c.Reports[2] = Report{Node: 2, Recovering: []backlog.Recovery{{Node: 3, Estimate: progress}}}
+	return c
+}
+
+// findingLines returns the causes, evidence and remedies of all findings.
+func (c *testCluster) findingLines() (lines []string) {
+	for _, f := range c.Assess().Findings {
+		lines = slices.Concat(lines, []string{f.Cause}, f.Evidence, f.Remedies)
+	}
+	return lines
+}
+
+func TestRecoveryExplainsNewLeaderThatCannotCommit(t *testing.T) {
+	c := newSecondCrashCluster(t)
+	report := c.Reports[2]
+	report.Stalls = []Stall{{RaftGroup: c.Image.Partition("t", 0).RaftGroup, Phase: BecomingLeader}}
+	c.Reports[2] = report
+
+	lines := append(c.findingLines(), c.problems()...)
+
+	for _, want := range []string{
+		"leaderless -1 t-0: its new leader waits for the catch-up of node 3",
+		"partitions are unavailable until the catch-up of node 3 ends: t-0",
+		"it lacks 40.0 MiB in 1 replica and receives 2.0 MiB/s",
+		"wait about 20 s, and do not restart other nodes until then",
+	} {
+		if !slices.Contains(lines, want) {
+			t.Errorf("got %q, want a line %q", lines, want)
+		}
+	}
+	if unwanted := "no leader is elected for t-0"; slices.Contains(lines, unwanted) {
+		t.Errorf("got %q, want no line %q", lines, unwanted)
+	}
+}
+
+func TestRecoveryDoesNotExplainUndecidedElection(t *testing.T) {
+	lines := newSecondCrashCluster(t).findingLines()
+
+	if want := "no leader is elected for t-0"; !slices.Contains(lines, want) {
+		t.Errorf("got %q, want a line %q", lines, want)
+	}
+}

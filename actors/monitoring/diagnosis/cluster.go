@@ -49,6 +49,10 @@ type Partition struct {
 	MinISR    int // 0 if unknown
 
 	ReadReplicas []int32 // optional; they affect neither the quorum nor the ISR
+
+	// AwaitedNodes is set if a new leader is elected, but cannot commit until the replicas on these
+	// nodes have caught up. Leader is -1 until then.
+	AwaitedNodes []int32
 }
 
 // Diagnose returns the findings, root causes first. A healthy cluster has no findings.
@@ -259,13 +263,15 @@ func (c Cluster) diagnoseOutage(n Node) (f Finding) {
 }
 
 func (c Cluster) diagnosePartitions() (all []Finding) {
-	var offline, leaderless, belowMinISR []Partition
+	var offline, awaitingCatchUp, leaderless, belowMinISR []Partition
 	var offlineVoters []int32
 	for _, p := range c.Partitions {
 		switch {
 		case p.Leader < 0 && !c.hasQuorum(p.Voters):
 			offline = append(offline, p)
 			offlineVoters = append(offlineVoters, p.Voters...)
+		case p.Leader < 0 && p.AwaitedNodes != nil:
+			awaitingCatchUp = append(awaitingCatchUp, p)
 		case p.Leader < 0:
 			leaderless = append(leaderless, p)
 		case p.InSync < min(p.MinISR, len(p.Voters)): // as in Kafka, the replication factor caps the minimum
@@ -275,6 +281,9 @@ func (c Cluster) diagnosePartitions() (all []Finding) {
 
 	if offline != nil {
 		all = append(all, c.diagnoseOffline(offline, c.disconnected(offlineVoters)))
+	}
+	if awaitingCatchUp != nil {
+		all = append(all, c.diagnoseAwaitedCatchUp(awaitingCatchUp))
 	}
 	if leaderless != nil {
 		all = append(all, fault(NoLeader, "no leader is elected for %s", List(leaderless)).

@@ -38,6 +38,27 @@ func (c Cluster) diagnoseLag() (all []Finding) {
 		withNodes(unmeasured...))
 }
 
+// diagnoseAwaitedCatchUp explains the partitions with AwaitedNodes. diagnoseLag adds the progress
+// of those nodes.
+func (c Cluster) diagnoseAwaitedCatchUp(partitions []Partition) Finding {
+	var awaited, voters []int32
+	for _, p := range partitions {
+		awaited = append(awaited, p.AwaitedNodes...)
+		voters = append(voters, p.Voters...)
+	}
+	slices.Sort(awaited)
+	awaited = slices.Compact(awaited)
+
+	f := fault(NoLeader, "partitions are unavailable until the catch-up of %s ends: %s",
+		nodeList(awaited), List(partitions)).
+		withEvidence("their new leaders cannot commit until a majority of the replicas has the whole log").
+		withRemedy("follow the catch-up in troupe cluster status, and do not restart other nodes until it ends")
+	if down := c.disconnected(voters); len(down) > 0 {
+		f = f.withRemedy("or restore %s, whose replicas may lack less data", nodeList(down))
+	}
+	return f
+}
+
 // outOfSyncOn returns the partitions that have a leader, and an out-of-sync voter on any of the
 // nodes.
 func (c Cluster) outOfSyncOn(nodes ...int32) []Partition {
