@@ -15,13 +15,14 @@ const (
 	faultComponent
 	faultRejection
 	faultClosed
+	faultStaleNoBulk
 )
 
 func (f fault) state() State {
 	switch f {
 	case noFault:
 		return Healthy
-	case faultStale:
+	case faultStale, faultStaleNoBulk:
 		return Stale
 	case faultIsolated:
 		return Isolated
@@ -41,6 +42,9 @@ var causes = map[fault]string{
 	faultComponent: "one of its components has stopped working; check its log",
 	faultRejection: "it rejects clients; see troupe cluster status",
 	faultClosed:    "it rejects all clients; see troupe cluster status",
+
+	faultStaleNoBulk: "its metadata is stale, so it rejects clients; no replication traffic arrives from the " +
+		"metadata leader, so check the network path to its bulk port",
 }
 
 const (

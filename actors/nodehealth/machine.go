@@ -177,7 +177,11 @@ func (m *Machine) ObserveControl(from metadata.NodeID) bool {
 }
 
 // ObserveBulk records a frame of replication traffic from a peer.
-func (m *Machine) ObserveBulk(from metadata.NodeID) { m.peer(from).bulkReceived++ }
+func (m *Machine) ObserveBulk(from metadata.NodeID) {
+	p := m.peer(from)
+	p.bulkReceived++
+	p.bulkReceivedAt = m.now
+}
 
 // ObserveReport records a peer's report, and reports whether its state changed. It retains r.
 func (m *Machine) ObserveReport(from metadata.NodeID, r *Report) bool {
@@ -279,6 +283,8 @@ func (m *Machine) countReports(f func(*peer) bool) (n int) {
 // localFault returns the most severe fault of the local node.
 func (m *Machine) localFault() fault {
 	switch {
+	case m.lag.stale() && !m.disk.active && m.isBulkFromMetaLeaderBlocked():
+		return faultStaleNoBulk
 	case m.lag.stale():
 		return faultStale
 	case m.cutOffFor >= isolatedAfter && m.isCutOff(): // a new connection ends isolation at once

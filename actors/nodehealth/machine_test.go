@@ -315,6 +315,13 @@ func TestPeersLearnOfLocalFaults(t *testing.T) {
 		"rejects all clients":  {func(c *cluster, _ int) { c.nodes[1].in.Rejection = RejectsAll }, faultClosed},
 		"brief rejections":     {func(c *cluster, i int) { c.nodes[1].in.Rejection = Rejection(i % 2) }, noFault},
 		"stale metadata":       {func(c *cluster, _ int) { c.nodes[1].ObserveMetadata(5, 6) }, faultStale},
+		"stale without bulk traffic": {
+			inject: func(c *cluster, _ int) {
+				c.nodes[0].bulkBlocked = true
+				c.nodes[1].ObserveMetadata(5, 6)
+			},
+			want: faultStaleNoBulk,
+		},
 	} {
 		c := newCluster(t, 3, 0)
 		for check := 0; check < 40 && c.status().CanLead(); check++ {

@@ -38,6 +38,7 @@ type peer struct {
 	brokenChecks     int    // consecutive checks in which only other nodes reached it
 	fewerLinksChecks int    // consecutive brokenChecks in which it had more working links
 	bulkReceived     uint64 // frames from the peer
+	bulkReceivedAt   rounds // of the last frame
 	bulkDelivered    uint64 // frames to the peer, as of the last check
 }
 

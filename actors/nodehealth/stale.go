@@ -19,6 +19,16 @@ func (m *Machine) ObserveMetadata(applied, committed uint64) {
 // call ObserveMetadata every second.
 func (m *Machine) SuspectsMetadata() bool { return m.lag.missing != 0 || m.input.MetaLeader < 0 }
 
+// maxBulkSilence is the time without replication traffic after which a stale node blames its bulk
+// connection. A leader sends a lagging follower an append after every heartbeat response.
+const maxBulkSilence = 10 * second
+
+// isBulkFromMetaLeaderBlocked reports whether only the metadata leader's control traffic arrives.
+func (m *Machine) isBulkFromMetaLeaderBlocked() bool {
+	i, isPeer := m.search(m.input.MetaLeader)
+	return isPeer && m.peers[i].alive() && m.now-m.peers[i].bulkReceivedAt >= maxBulkSilence
+}
+
 // metadataLag decides from a series of checks whether the image is stale.
 type metadataLag struct {
 	missing      uint64 // a committed index that the node has not applied, or 0
