@@ -18,7 +18,8 @@ const (
 
 // reconfiguration is the leader's state for an ongoing membership change.
 type reconfiguration struct {
-	healthyChecks map[storage.ReplicaID]int // consecutive caught-up checks per member
+	healthyChecks map[storage.ReplicaID]int           // consecutive caught-up checks per member
+	rounds        map[storage.ReplicaID]catchUpRounds // of the active members
 	// proposedIndex is the log index of the last proposed change, or 0 once its outcome has been
 	// checked.
 	proposedIndex uint64
@@ -114,18 +115,34 @@ func (r *Replica) Membership() Membership {
 func (r *Replica) checkMemberHealth() map[storage.ReplicaID]MemberHealth {
 	health := make(map[storage.ReplicaID]MemberHealth)
 	healthyChecks := make(map[storage.ReplicaID]int)
+	rounds := make(map[storage.ReplicaID]catchUpRounds)
+	commit, now := r.commit(), r.tracker.now
+
+	// Omitting a member from a map resets its state.
 	r.node.WithProgress(func(id uint64, _ raft.ProgressType, p tracker.Progress) {
 		m := storage.ReplicaID(id)
+		if m != r.id && !r.isRecentlyActive(m) {
+			return
+		}
+
+		catchUp, ok := r.reconfig.rounds[m]
+		if !ok {
+			catchUp = newCatchUpRounds(commit, now)
+		}
+		isReady := catchUp.observe(p.Match, commit, now, uint64(r.limits.ElectionTicks))
+		rounds[m] = catchUp
+
 		isLagging := p.Match+maxLagEntries < r.last || p.State != tracker.StateReplicate
-		if m != r.id && (!r.isRecentlyActive(m) || isLagging) {
-			return // omitting the member resets its count
+		if m != r.id && isLagging {
+			return
 		}
 
 		healthyChecks[m] = r.reconfig.healthyChecks[m] + 1
-		health[m] = MemberHealth{Reachable: true, Promotable: healthyChecks[m] >= minPromotionChecks}
+		health[m] = MemberHealth{Reachable: true, Promotable: isReady && healthyChecks[m] >= minPromotionChecks}
 	})
 
 	r.reconfig.healthyChecks = healthyChecks
+	r.reconfig.rounds = rounds
 	return health
 }
 
