@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"math"
+	"slices"
 	"time"
 
 	"github.com/troupe-mq/troupe/actors"
@@ -97,12 +98,16 @@ func (c *compactionWorker) compactAll(now int64) {
 			return reasonMirrorPaused
 		}
 
-		// A topic with max.compaction.lag.ms retains its dirty ratio, because a throttled move must
-		// not delay that deadline.
+		// A topic with max.compaction.lag.ms retains its dirty ratio, because a copy must not delay
+		// that deadline.
 		throttled := ""
-		if policy.MaxLagMS == math.MaxInt64 && c.nodeCtx.Image().IsThrottled(p) {
-			policy.DirtyRatio = max(policy.DirtyRatio, throttledDirtyRatio)
+		switch {
+		case policy.MaxLagMS != math.MaxInt64:
+		case c.nodeCtx.Image().IsThrottled(p):
+			policy.DirtyRatio = max(policy.DirtyRatio, catchUpDirtyRatio)
 			throttled = reasonThrottledMove
+		case c.hasLaggingReplica(p, ref.View()):
+			policy.DirtyRatio = max(policy.DirtyRatio, catchUpDirtyRatio)
 		}
 
 		// The earlier partitions of this pass can have taken many minutes since the cluster time
@@ -113,10 +118,18 @@ func (c *compactionWorker) compactAll(now int64) {
 	})
 }
 
-// throttledDirtyRatio is the minimum dirty ratio during a throttled move. Each compaction replicates all retained
-// records, so frequent compactions could prevent the new replica from catching up. Without any, a slow move would
-// fill the disks of the other replicas.
-const throttledDirtyRatio = 0.75
+// catchUpDirtyRatio is the minimum dirty ratio while a replica catches up. Each compaction
+// replicates all retained records, so frequent compactions could prevent the catch-up from ending.
+// Without any, a slow copy would fill the disks of the other replicas.
+const catchUpDirtyRatio = 0.75
+
+// hasLaggingReplica reports whether a replica on a running node is catching up with the leader.
+func (c *compactionWorker) hasLaggingReplica(p *metadata.Partition, leader *replica.View) bool {
+	return slices.ContainsFunc(p.Members(), func(m metadata.Replica) bool {
+		isCurrent := slices.Contains(leader.InSync, m.ID) || slices.Contains(leader.Readers, m.ID)
+		return m.Node != c.nodeCtx.ID && !isCurrent && c.nodeCtx.Alive(m.Node)
+	})
+}
 
 const (
 	// Lower bound for log.cleaner.backoff.ms. Each pass queries all nodes and scans all led

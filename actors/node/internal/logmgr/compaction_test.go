@@ -189,40 +189,76 @@ func TestCompactionPassRereadsPolicy(t *testing.T) {
 	c.compactAll(1)
 }
 
-// A throttled move postpones compaction only until the log has four times its compacted size.
-func TestCompactionDuringThrottledMove(t *testing.T) {
-	const replicas, maxLag = "leader.replication.throttled.replicas", "max.compaction.lag.ms"
-	for name, test := range map[string]struct {
-		configs           map[string]string
-		moving, postponed bool
+// A copy postpones compaction only until the log has four times its compacted size.
+func TestCompactionDuringCopy(t *testing.T) {
+	const (
+		throttledReplicas = "leader.replication.throttled.replicas"
+		runningNode       = 2
+		stoppedNode       = 9
+		keys              = 4
+	)
+	tests := []struct {
+		name          string
+		configs       map[string]string
+		follower      metadata.Replica // has no data
+		wantPostponed bool
 	}{
-		"throttled move":         {map[string]string{replicas: "*"}, true, true},
-		"unthrottled move":       {nil, true, false},
-		"forgotten throttle":     {map[string]string{replicas: "*"}, false, false},
-		"maximum compaction lag": {map[string]string{replicas: "*", maxLag: "1000"}, true, false},
-	} {
-		s := testReplicas{newTestLeader(t, 256)}
-		image := s.image("compact")
-		image.NodeConfigs = map[metadata.NodeID]map[string]string{1: {"leader.replication.throttled.rate": "1"}}
-		topic := image.Topics["topic 0"]
-		maps.Copy(topic.Configs, test.configs)
-		topic.Partitions[0].Replicas = []metadata.Replica{{Node: 1}, {Node: 2, Pending: test.moving}}
-		c := s.newWorker(1 << 30)
-		c.nodeCtx.SetImage(image)
-		const keys = 4
-		compactsAfter := func(records int) (compacted bool) {
-			s[0].produce(records, keys, 64<<10)
-			s[0].onSend = func(m any) {
-				_, isOutput := m.(*replica.AppendCompacted)
-				compacted = compacted || isOutput
+		{
+			name:          "throttled move",
+			configs:       map[string]string{throttledReplicas: "*"},
+			follower:      metadata.Replica{Node: stoppedNode, Pending: true},
+			wantPostponed: true,
+		},
+		{
+			name:          "unthrottled move",
+			follower:      metadata.Replica{Node: runningNode, Pending: true},
+			wantPostponed: true,
+		},
+		{name: "catch-up", follower: metadata.Replica{Node: runningNode}, wantPostponed: true},
+		{name: "stopped node", follower: metadata.Replica{Node: stoppedNode}},
+		{
+			name:     "forgotten throttle",
+			configs:  map[string]string{throttledReplicas: "*"},
+			follower: metadata.Replica{Node: stoppedNode},
+		},
+		{
+			name:     "maximum compaction lag",
+			configs:  map[string]string{throttledReplicas: "*", "max.compaction.lag.ms": "1000"},
+			follower: metadata.Replica{Node: runningNode, Pending: true},
+		},
+	}
+
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			leader := newTestLeader(t, 256)
+			image := testReplicas{leader}.image("compact")
+			image.NodeConfigs = map[metadata.NodeID]map[string]string{1: {"leader.replication.throttled.rate": "1"}}
+			topic := image.Topics["topic 0"]
+			maps.Copy(topic.Configs, test.configs)
+			topic.Partitions[0].Replicas = []metadata.Replica{{Node: 1}, test.follower}
+
+			worker := testReplicas{leader}.newWorker(1 << 30)
+			worker.nodeCtx.SetImage(image)
+			compactsAfter := func(records int) (compacted bool) {
+				leader.produce(records, keys, 64<<10)
+				leader.onSend = func(m any) {
+					_, isOutput := m.(*replica.AppendCompacted)
+					compacted = compacted || isOutput
+				}
+				worker.compactAll(1)
+				return compacted
 			}
-			c.compactAll(1)
-			return compacted
-		}
-		got := [3]bool{compactsAfter(keys), compactsAfter(3*keys - 1), compactsAfter(2)}
-		if want := [3]bool{true, !test.postponed, test.postponed}; got != want {
-			t.Errorf("%s: got compactions %v, want %v", name, got, want)
-		}
+
+			if !compactsAfter(keys) {
+				t.Error("a log without a clean part was not compacted")
+			}
+			if got, want := compactsAfter(3*keys-1), !test.wantPostponed; got != want {
+				t.Errorf("below four times the compacted size: got compacted %t, want %t", got, want)
+			}
+			if got, want := compactsAfter(2), test.wantPostponed; got != want {
+				t.Errorf("after two more records: got compacted %t, want %t", got, want)
+			}
+		})
 	}
 }
 
