@@ -329,6 +329,8 @@ func checkBrokerSetting(name string, value *string) *protocol.Error {
 			"Cannot update these configs dynamically: [%s]: set it in the node's startup configuration", name)
 	case d == nil && configdef.IsSecurityName(name):
 		return protocol.Errorf(kerr.InvalidRequest, "unsupported security or listener setting %s", name)
+	case d == nil && strings.HasPrefix(name, "troupe."):
+		return unknownTroupeSettingError(name)
 	case d == nil:
 		return configdef.CheckResolved(name, *value)
 	}
@@ -337,6 +339,15 @@ func checkBrokerSetting(name string, value *string) *protocol.Error {
 		return protocol.Errorf(kerr.InvalidRequest, "%s", err.Detail)
 	}
 	return nil
+}
+
+// unknownTroupeSettingError rejects a name in Troupe's namespace, which no plugin can define. It is
+// usually the name of a topic setting.
+func unknownTroupeSettingError(name string) *protocol.Error {
+	if topicSetting := configdef.Topic(name); topicSetting != nil && topicSetting.Broker != "" {
+		return protocol.Errorf(kerr.InvalidConfig, "%s is a topic setting; for brokers, set %s", name, topicSetting.Broker)
+	}
+	return protocol.Errorf(kerr.InvalidConfig, "%.100s is not a broker setting", name)
 }
 
 // Limits on unknown broker settings, which every node holds in memory.

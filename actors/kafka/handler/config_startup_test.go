@@ -1,6 +1,9 @@
 package handler
 
-import "testing"
+import (
+	"strings"
+	"testing"
+)
 
 func TestStartupSettingsRejectDynamicChanges(t *testing.T) {
 	for _, name := range []string{"admin.token", "audit.log", "memory", "ssl.client.auth"} {
@@ -18,6 +21,22 @@ func TestUnusedSASLSettingsAcceptDynamicChanges(t *testing.T) {
 	for _, name := range []string{"sasl.kerberos.min.time.before.relogin", "sasl.login.refresh.buffer.seconds"} {
 		if err := checkBrokerSetting(name, new("58")); err != nil {
 			t.Errorf("setting %s: %v", name, err)
+		}
+	}
+}
+
+// The broker would store such a name like that of a plugin's setting, without any effect.
+func TestTroupeTopicSettingIsRejectedForBrokers(t *testing.T) {
+	tests := []struct{ name, wantMessage string }{
+		{name: "troupe.preferred.leader.racks", wantMessage: "for brokers, set preferred.leader.racks"},
+		{name: "troupe.misspelled", wantMessage: "is not a broker setting"},
+	}
+
+	for _, test := range tests {
+		err := checkBrokerSetting(test.name, new("eu-1"))
+
+		if err == nil || !strings.Contains(err.Error(), test.wantMessage) {
+			t.Errorf("%s: got error %v, want one that contains %q", test.name, err, test.wantMessage)
 		}
 	}
 }
