@@ -4,7 +4,7 @@ import "math"
 
 // maxFruitlessRounds is the number of rounds without improvement after which a learner is as close
 // to the leader as it will get.
-const maxFruitlessRounds = 3
+const maxFruitlessRounds = 10
 
 // catchUpRounds measures a learner's lag in time, because a few large entries can take minutes on a
 // slow link, and commits may have to wait for a new voter.

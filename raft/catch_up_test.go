@@ -15,7 +15,7 @@ func TestCatchUpRoundsDecideWhenLearnerIsReady(t *testing.T) {
 	}{
 		{name: "idle partition", writeRate: 0, wantEarliest: 90, wantLatest: 90},
 		{name: "half of the link", writeRate: 50, wantEarliest: 170, wantLatest: 180},
-		{name: "saturated link", writeRate: 100, wantEarliest: 360, wantLatest: 360},
+		{name: "saturated link", writeRate: 100, wantEarliest: 990, wantLatest: 990},
 	}
 
 	for _, test := range tests {
