@@ -180,6 +180,15 @@ func (o *operator) drainWithImpairedNode() error {
 	source := w.LatestImage().Partition(movedTopic, 0).Replicas[0].Node
 	impaired := w.Machines[w.rackPeer(source)]
 	impaired.Disk.Hung = true
+
+	// Only a write reveals the fault, and the producer may be idle. Every node stores the metadata.
+	anyChange := metadata.Command{AlterConfigs: &metadata.AlterConfigs{
+		Node: new(metadata.DefaultNode),
+		Set:  map[string]*string{"follower.replication.throttled.rate": nil},
+	}}
+	if err := o.submitCommand(impaired.ID, anyChange); err != nil {
+		return err
+	}
 	o.Wait(healthFaultDuration)
 
 	before := w.LatestImage().Partition(movedTopic, 0).VoterNodes()
