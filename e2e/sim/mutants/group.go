@@ -27,7 +27,7 @@ var groupMutants = []Mutant{
 		Description: "the coordinator acknowledges an offset commit before it is durable",
 		Scenario:    "many-groups",
 		MaxSeeds:    24,
-		KnownSeed:   1,
+		KnownSeed:   0,
 		Patches: []Patch{{
 			File: "protocol/coordination/group/offsets/commit.go",
 			Old: `

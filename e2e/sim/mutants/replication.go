@@ -43,7 +43,7 @@ var replicationMutants = []Mutant{
 		Description: "a leader acknowledges a committed duplicate without counting its copies",
 		Scenario:    "min-isr",
 		MaxSeeds:    20,
-		KnownSeed:   3,
+		KnownSeed:   12,
 		Patches: []Patch{{
 			File: "actors/replica/partition_handler.go",
 			Old:  `p.committed.acknowledge(pending, p.last)`,
@@ -173,7 +173,7 @@ var replicationMutants = []Mutant{
 		Name:        "former-leader-acks",
 		Description: "a former leader acknowledges appends that the new leader overwrote",
 		MaxSeeds:    60,
-		KnownSeed:   7,
+		KnownSeed:   0,
 		Patches: []Patch{{
 			File: "actors/replica/partition_handler.go",
 			Old:  `func (p *partitionHandler) failStaged(cause *protocol.Error) {`,
@@ -200,7 +200,7 @@ var replicationMutants = []Mutant{
 		Name:        "corrupt-replica-votes",
 		Description: "a replica with gaps in its log passes verification and votes",
 		MaxSeeds:    40,
-		KnownSeed:   1,
+		KnownSeed:   9,
 		Patches: []Patch{{
 			File: "storage/memory/crash.go",
 			Old:  `func (r *replica) verify() error {`,
@@ -276,7 +276,7 @@ var replicationMutants = []Mutant{
 		Description: "topics created during bootstrap remain permanently under-replicated",
 		Scenario:    "bootstrap",
 		MaxSeeds:    75,
-		KnownSeed:   31,
+		KnownSeed:   57,
 		Patches: []Patch{{
 			File: "actors/topicadmin/counts.go",
 			Old:  `result.replicas = min(result.targetReplicas, max(1, nodes.eligible))`,

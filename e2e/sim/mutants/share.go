@@ -77,7 +77,7 @@ var shareMutants = []Mutant{
 		Description: "a dead-letter record is written before the Archiving state is durable",
 		Scenario:    "shares",
 		MaxSeeds:    90,
-		KnownSeed:   16,
+		KnownSeed:   10,
 		Patches: []Patch{{
 			File: "protocol/sharedelivery/dead_letter.go",
 			Old:  `if r := &p.runs[i]; r.State == Archiving && r.deadLetter.stage == stageReady {`,

@@ -37,7 +37,7 @@ var transactionMutants = []Mutant{
 		Description: "the coordinator sends markers and responds before its decision is durable",
 		Scenario:    "transactions",
 		MaxSeeds:    20,
-		KnownSeed:   1,
+		KnownSeed:   0,
 		Patches: []Patch{{
 			File: "protocol/coordination/txn/markers.go",
 			Old:  `func (c *Coordinator) prepareTxn(t *transaction, prepared *txnMetadata, cause EndCause) *kerr.Error {`,
@@ -72,7 +72,7 @@ var transactionMutants = []Mutant{
 		Description: "a batched partition registration waits indefinitely for a rejected batch in its request",
 		Scenario:    "transaction-burst",
 		MaxSeeds:    12,
-		KnownSeed:   2,
+		KnownSeed:   0,
 		Patches: []Patch{{
 			File: "actors/node/internal/txnmgr/joinbatcher.go",
 			Old:  `if t.expected == r {`,
@@ -132,7 +132,7 @@ var transactionMutants = []Mutant{
 		Description: "a batch whose transaction ended during verification opens a hanging transaction",
 		Scenario:    "transactions",
 		MaxSeeds:    200,
-		KnownSeed:   8,
+		KnownSeed:   19,
 		Patches: []Patch{{
 			File: "actors/replica/txn_verification.go",
 			Old:  `if pending := v.pending[m.ProducerID]; pending != nil &&`,
