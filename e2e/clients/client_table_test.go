@@ -29,7 +29,7 @@ func covers(description string, clients ...*pinnedClient) coverage {
 // standaloneTests gives the coverage of tests that are not table-driven.
 var standaloneTests = map[string]coverage{
 	"TestClientMetrics":               covers("client metrics", byJava, byTools),
-	"TestDevSecure":                   covers("`troupe dev --secure` configuration", byKcat, byTools),
+	"TestDevSecure":                   covers("SCRAM with `troupe dev --secure`", byKcat, byTools),
 	"TestFranzGoTransactionSuite":     covers("upstream `TestTxnEtl`", byFranz),
 	"TestKafkaTransactions":           covers("`kafka-transactions.sh`", byTools),
 	"TestKgo":                         covers("upstream tests, including consumer and share groups", byFranz),

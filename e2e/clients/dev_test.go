@@ -76,6 +76,8 @@ func TestDevSecure(t *testing.T) {
 	javaConfig, librdkafkaConfig := producer[2], waitForLine(t, log, `librdkafka: use the settings in (.*)`)[0]
 	for name, cmd := range map[string]*exec.Cmd{
 		"kcat": exec.Command(kcat, "-F", librdkafkaConfig, "-t", "greetings", "-C", "-q", "-c", "2"),
+		"kcat with SCRAM-SHA-256": exec.Command(kcat, "-F", librdkafkaConfig, "-X", "sasl.mechanism=SCRAM-SHA-256",
+			"-t", "greetings", "-C", "-q", "-c", "2"),
 		"Java": j.toolCommand(kafkaConsoleConsumer, "--command-config", javaConfig,
 			"--topic", "greetings", "--from-beginning", "--max-messages", "2"),
 	} {

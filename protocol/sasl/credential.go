@@ -54,10 +54,18 @@ type Credential struct {
 
 // NewCredential derives a credential from a salted password.
 func (s Scram) NewCredential(salted, salt []byte, iterations int) Credential {
-	client := s.mac(salted, "Client Key")
+	return Credential{
+		Salt:       salt,
+		StoredKey:  s.storedKey(s.mac(salted, "Client Key")),
+		ServerKey:  s.mac(salted, "Server Key"),
+		Iterations: iterations,
+	}
+}
+
+func (s Scram) storedKey(clientKey []byte) []byte {
 	h := s.hash()()
-	h.Write(client)
-	return Credential{Salt: salt, StoredKey: h.Sum(nil), ServerKey: s.mac(salted, "Server Key"), Iterations: iterations}
+	h.Write(clientKey)
+	return h.Sum(nil)
 }
 
 func (s Scram) mac(key []byte, message string) []byte {

@@ -110,8 +110,8 @@ func (e SecureEndpoint) clientConfigs() (java, rdkafka string) {
 		java += fmt.Sprintf(
 			"sasl.mechanism=SCRAM-SHA-512\nsasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required username=\"%s\" password=\"%s\";\n",
 			e.User, e.Password)
-		// Before 2.6.1, as in Debian's kcat, librdkafka repeats its nonce and cannot log in by SCRAM.
-		rdkafka += fmt.Sprintf("sasl.mechanism=PLAIN\nsasl.username=%s\nsasl.password=%s\n", e.User, e.Password)
+		rdkafka += fmt.Sprintf("sasl.mechanism=SCRAM-SHA-512\nsasl.username=%s\nsasl.password=%s\n",
+			e.User, e.Password)
 	}
 	return java, rdkafka
 }
