@@ -38,8 +38,8 @@ type messageSchema struct {
 
 const maxAnyLookups = 100
 
-// limitedResolver limits the number of google.protobuf.Any lookups, because each one decodes its
-// nested contents again.
+// limitedResolver limits the number of google.protobuf.Any values in JSON input, because the parser
+// scans and encodes the nested contents of each one again.
 type limitedResolver struct {
 	typeResolver
 	remaining int
@@ -60,20 +60,17 @@ func (r *limitedResolver) FindMessageByURL(url string) (protoreflect.MessageType
 
 // ToJSON implements Schema.
 func (m messageSchema) ToJSON(data []byte) ([]byte, error) {
-	resolver := newLimitedResolver(m.types)
-	decoder := proto.UnmarshalOptions{RecursionLimit: maxDepth, Resolver: resolver}
+	decoder := proto.UnmarshalOptions{RecursionLimit: maxDepth, Resolver: m.types}
 	v := dynamicpb.NewMessage(m.MessageDescriptor)
 	if err := decoder.Unmarshal(data, v); err != nil {
 		return nil, err
 	}
 
-	budget := sizeBudget{remaining: maxDecodedBytes}
-	budget.chargeMessage(v, newLimitedResolver(m.types))
-	if budget.remaining < 0 {
-		return nil, errLargeValue
+	if err := newMessageBudget(maxDecodedBytes, m.types).charge(v); err != nil {
+		return nil, err
 	}
 
-	text, err := protojson.MarshalOptions{UseProtoNames: true, Resolver: resolver}.Marshal(v)
+	text, err := protojson.MarshalOptions{UseProtoNames: true, Resolver: m.types}.Marshal(v)
 	if err != nil {
 		return nil, err
 	}

@@ -139,16 +139,15 @@ func respellForWire(source string) string {
 
 // checkOptionSizes bounds the cost of printing option values, which can expand like record data.
 func (s *protobufSchema) checkOptionSizes(d *descriptorpb.FileDescriptorProto) (err error) {
-	budget := sizeBudget{remaining: MaxSchemaBytes}
-	resolver := newLimitedResolver(s.types)
-	decoder := proto.UnmarshalOptions{RecursionLimit: maxDepth, Resolver: resolver, AllowPartial: true}
+	budget := newMessageBudget(MaxSchemaBytes, s.types)
+	decoder := proto.UnmarshalOptions{RecursionLimit: maxDepth, Resolver: s.types, AllowPartial: true}
 	forEachOptions(d, func(_ protoreflect.FullName, _ proto.Message, options protoreflect.Message) {
 		custom := options.New()
 		err = cmp.Or(err, decoder.Unmarshal(options.GetUnknown(), custom.Interface()))
-		budget.chargeMessage(custom, resolver)
+		err = cmp.Or(err, budget.charge(custom))
 	})
 
-	if budget.remaining < 0 || resolver.remaining < 0 {
+	if errors.Is(err, errLargeValue) {
 		return errSchemaTooLarge
 	}
 	return err
