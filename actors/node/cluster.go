@@ -30,6 +30,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/security/authn"
 	"github.com/troupe-mq/troupe/actors/security/authz"
 	"github.com/troupe-mq/troupe/actors/supervisor"
+	"github.com/troupe-mq/troupe/actors/topicadmin"
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/protocol/configdef"
 	"github.com/troupe-mq/troupe/protocol/coordination/txn"
@@ -57,6 +58,7 @@ type services struct {
 	registry      host.Service           // nil if the schema registry is disabled
 	schemaMeters  host.Meters
 	counters      inflight.Counters
+	creations     topicadmin.SystemCreations
 }
 
 // cluster implements handler.Cluster.
@@ -204,6 +206,9 @@ func (svc *services) Disk(context.Context) clusterinfo.DiskUsage { return svc.sp
 
 // AwaitBootstrap implements topicadmin.Cluster.
 func (svc *services) AwaitBootstrap(ctx context.Context) error { return svc.members.AwaitFormed(ctx) }
+
+// SystemCreations implements topicadmin.Cluster.
+func (svc *services) SystemCreations() *topicadmin.SystemCreations { return &svc.creations }
 
 // Submit implements handler.MetadataStore.
 func (svc *services) Submit(ctx context.Context, c metadata.Command) (metadata.Result, error) {

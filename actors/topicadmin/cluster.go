@@ -27,6 +27,8 @@ type Cluster interface {
 	// expired, so that new topics get the full replication factor. It returns REQUEST_TIMED_OUT if
 	// ctx is done first.
 	AwaitBootstrap(ctx context.Context) error
+	// SystemCreations returns this node's in-flight creations of system topics.
+	SystemCreations() *SystemCreations
 	// MaxReplicasPerNode returns the maximum average number of replicas per node, which is derived
 	// from the memory limit.
 	MaxReplicasPerNode() int

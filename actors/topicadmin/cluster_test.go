@@ -22,7 +22,8 @@ type assignment = [][]metadata.NodeID
 
 // fakeCluster applies commands synchronously to a metadata state machine. It elects no leaders.
 type fakeCluster struct {
-	local metadata.LocalConfig
+	local     metadata.LocalConfig
+	creations SystemCreations
 
 	mu      sync.Mutex // guards the fields below
 	machine *metadata.Machine
@@ -53,6 +54,7 @@ func newFakeCluster(t *testing.T, n int) *fakeCluster {
 }
 
 func (f *fakeCluster) Runtime() actors.Runtime                             { return actors.Goroutines{} }
+func (f *fakeCluster) SystemCreations() *SystemCreations                   { return &f.creations }
 func (f *fakeCluster) MaxReplicasPerNode() int                             { return 1000 }
 func (f *fakeCluster) AwaitBootstrap(context.Context) error                { return nil }
 func (f *fakeCluster) AwaitLeaderships(context.Context, func() bool) error { return nil }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"maps"
 
-	"github.com/troupe-mq/troupe/protocol/fairshare"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
@@ -43,14 +42,15 @@ func (n *NewTopic) ApplyInternalDefaults(c Cluster) {
 }
 
 // EnsureInternal creates the named internal topic if it does not exist, after waiting for cluster
-// bootstrap.
+// bootstrap. ctx limits only the caller's wait; see SystemCreations.
 func EnsureInternal(ctx context.Context, c Cluster, name string) error {
-	ctx = metadata.WithCaller(ctx, fairshare.Tenant{}) // The topic serves all tenants.
-	if err := c.AwaitBootstrap(ctx); err != nil {
-		return err
-	}
+	return c.SystemCreations().run(ctx, c.Runtime(), name, func(ctx context.Context) error {
+		if err := c.AwaitBootstrap(ctx); err != nil {
+			return err
+		}
 
-	n := NewTopic{Name: name, Partitions: -1, Replicas: -1}
-	n.ApplyInternalDefaults(c)
-	return ignoreExists(Create(ctx, c, n))
+		n := NewTopic{Name: name, Partitions: -1, Replicas: -1}
+		n.ApplyInternalDefaults(c)
+		return ignoreExists(Create(ctx, c, n))
+	})
 }

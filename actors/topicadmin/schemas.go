@@ -11,12 +11,15 @@ import (
 
 // EnsureSchemas creates the schema registry's topic if it does not exist. It has the replication
 // factor of the consumer offsets. Unlike an internal topic, it is mirrored and restored record by
-// record.
+// record. ctx limits only the caller's wait; see SystemCreations.
 func EnsureSchemas(ctx context.Context, c Cluster) error {
-	l, _ := systemLayout(c, metadata.Schemas)
-	return ignoreExists(Create(ctx, c, NewTopic{
-		Name: metadata.Schemas, Partitions: l.partitions, Replicas: -1, TargetReplicas: l.replicas, Configs: l.configs,
-	}))
+	return c.SystemCreations().run(ctx, c.Runtime(), metadata.Schemas, func(ctx context.Context) error {
+		l, _ := systemLayout(c, metadata.Schemas)
+		return ignoreExists(Create(ctx, c, NewTopic{
+			Name: metadata.Schemas, Partitions: l.partitions, Configs: l.configs,
+			Replicas: -1, TargetReplicas: l.replicas,
+		}))
+	})
 }
 
 var errSchemasPolicy = protocol.Errorf(kerr.InvalidConfig,

@@ -21,6 +21,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/security/audit"
 	"github.com/troupe-mq/troupe/actors/security/authz"
 	"github.com/troupe-mq/troupe/actors/supervisor"
+	"github.com/troupe-mq/troupe/actors/topicadmin"
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/protocol/configdef"
 	"github.com/troupe-mq/troupe/raft/metadata"
@@ -35,6 +36,7 @@ type fakeCluster struct {
 	machine    *metadata.Machine
 	placer     supervisor.Placer // guarded by mu
 	counters   inflight.Counters
+	creations  topicadmin.SystemCreations
 	down       []metadata.NodeID
 	health     map[metadata.NodeID]nodehealth.Status // overrides down
 	leaders    map[storage.RaftGroupID]clusterinfo.LeaderAndISR
@@ -86,6 +88,8 @@ func (discardMetrics) Receive(*clientmetrics.Client, []byte) error { return nil 
 
 func (f *fakeCluster) InFlight() *inflight.Counters { return &f.counters }
 
+func (f *fakeCluster) SystemCreations() *topicadmin.SystemCreations { return &f.creations }
+
 func (f *fakeCluster) MaxReplicasPerNode() int { return 1000 }
 
 func (f *fakeCluster) ClusterTime() time.Time { return time.Now() }
@@ -113,11 +117,12 @@ func (f *fakeCluster) placeAndSubmit(ctx context.Context, c Cluster, r superviso
 }
 
 func (f *fakeCluster) AwaitBootstrap(ctx context.Context) error {
-	if len(f.Image().UnregisteredInitialNodes()) == 0 {
-		return nil
+	for len(f.Image().UnregisteredInitialNodes()) > 0 {
+		if f.Runtime().Wait(time.Millisecond, ctx.Done()) == 0 {
+			return protocol.Errorf(kerr.RequestTimedOut, "forming")
+		}
 	}
-	<-ctx.Done()
-	return protocol.Errorf(kerr.RequestTimedOut, "forming")
+	return nil
 }
 
 func (f *fakeCluster) Setting(name string) configdef.Value {

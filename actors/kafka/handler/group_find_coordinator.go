@@ -44,7 +44,7 @@ var (
 	}
 )
 
-// internalTopicTimeoutMS is the timeout for creating an internal topic, in milliseconds.
+// internalTopicTimeoutMS limits the wait for the creation of an internal topic, in milliseconds.
 const internalTopicTimeoutMS = 10_000
 
 // findCoordinator returns the coordinator of each group or transactional ID. The first authorized

@@ -141,7 +141,7 @@ func TestTopicCreationWaitsForBootstrap(t *testing.T) {
 	offsets := func(ctx context.Context) error {
 		return topicadmin.EnsureInternal(ctx, c, metadata.ConsumerOffsets)
 	}
-	assertKafkaError(t, "offsets topic during bootstrap", offsets(ctx), kerr.RequestTimedOut, "forming")
+	assertKafkaError(t, "offsets topic during bootstrap", offsets(ctx), kerr.RequestTimedOut, "still being created")
 	request := createTopicsRequest([]string{"n"}, 1, -1)
 	request.ValidateOnly, request.TimeoutMillis = false, 1
 	r := callHandler[*kmsg.CreateTopicsResponse](t, c, createTopics, request).Topics[0]
@@ -152,7 +152,7 @@ func TestTopicCreationWaitsForBootstrap(t *testing.T) {
 	}
 
 	c.register(t, 3)
-	assertKafkaError(t, "offsets topic after bootstrap", offsets(ctx), nil, "")
+	assertKafkaError(t, "offsets topic after bootstrap", offsets(t.Context()), nil, "")
 	if p := c.Image().Topics[metadata.ConsumerOffsets].Partitions[0]; p.ReplicationFactor() != 3 ||
 		p.TargetVoters != 0 {
 		t.Errorf("%+v", p)
