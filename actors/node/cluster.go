@@ -117,6 +117,14 @@ func (svc *services) AwaitLeaderships(ctx context.Context, ok func() bool) error
 	return svc.leaders.WaitUntil(ctx, ok)
 }
 
+// IsElecting implements handler.Topology.
+func (svc *services) IsElecting(s storage.RaftGroupID) bool { return svc.leaders.IsElecting(s) }
+
+// AwaitElection implements handler.Topology.
+func (svc *services) AwaitElection(ctx context.Context, s storage.RaftGroupID) error {
+	return svc.leaders.AwaitElection(ctx, s)
+}
+
 // TransferLeadership implements handler.LeaderClient.
 func (svc *services) TransferLeadership(ctx context.Context, s storage.RaftGroupID, to metadata.NodeID) error {
 	return svc.leaders.Transfer(ctx, s, to)

@@ -24,6 +24,9 @@ type LeaderAndISR struct {
 	CaughtUp []metadata.NodeID
 }
 
+// MaxElectionWait is the longest time for which a response waits for a partition's new leader.
+const MaxElectionWait = time.Second
+
 // QuorumStatus is the replication status of a Raft group as reported by its leader. It is sent
 // between nodes as JSON.
 type QuorumStatus struct {

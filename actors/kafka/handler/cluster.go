@@ -95,6 +95,11 @@ type Topology interface {
 	// AwaitLeaderships blocks until ok returns true or ctx is done. It calls ok again after each
 	// leadership update.
 	AwaitLeaderships(ctx context.Context, ok func() bool) error
+	// IsElecting reports whether an election or leadership transfer of a partition is recent and can
+	// succeed.
+	IsElecting(s storage.RaftGroupID) bool
+	// AwaitElection blocks while IsElecting is true. It fails if ctx is done or the node stops first.
+	AwaitElection(ctx context.Context, s storage.RaftGroupID) error
 }
 
 // LeaderClient sends requests to Raft group leaders, whether local or remote.

@@ -63,6 +63,8 @@ func (f *fakeCluster) Image() *metadata.Image {
 func (f *fakeCluster) Alive(n metadata.NodeID) bool                              { return !slices.Contains(f.down, n) }
 func (f *fakeCluster) Leadership(s storage.RaftGroupID) clusterinfo.LeaderAndISR { return f.leaders[s] }
 
+func (f *fakeCluster) IsElecting(storage.RaftGroupID) bool { return false }
+
 // Health returns the view of node 1.
 func (f *fakeCluster) Health() *nodehealth.View {
 	v := &nodehealth.View{Self: 1, Nodes: map[metadata.NodeID]nodehealth.Status{1: {State: nodehealth.Healthy}}}

@@ -3,6 +3,7 @@ package handler
 import (
 	"context"
 	"encoding/binary"
+	"iter"
 	"maps"
 	"math"
 	"slices"
@@ -15,6 +16,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/topicadmin"
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/raft/metadata"
+	"github.com/troupe-mq/troupe/storage"
 )
 
 // Version notes
@@ -64,12 +66,35 @@ func clusterMetadata(c *Call) {
 	})
 }
 
+// respondWithMetadata builds and sends the response after any elections of the requested partitions.
 func (c *Call) respondWithMetadata(request *kmsg.MetadataRequest, rejected map[string]error) {
-	r := buildMetadataResponse(c, request, rejected)
-	if slices.ContainsFunc(r.Topics, lacksLeader) {
-		c.disconnectIfUnhealthy()
+	c.afterElections(c.describedRaftGroups(request), clusterinfo.MaxElectionWait, func() {
+		r := buildMetadataResponse(c, request, rejected)
+		if slices.ContainsFunc(r.Topics, lacksLeader) {
+			c.disconnectIfUnhealthy()
+		}
+		c.Respond(r)
+	})
+}
+
+// describedRaftGroups returns the Raft groups of the requested topics that the client may describe.
+// A delay for any other topic would reveal that it exists.
+func (c *Call) describedRaftGroups(request *kmsg.MetadataRequest) iter.Seq[storage.RaftGroupID] {
+	return func(yield func(storage.RaftGroupID) bool) {
+		image := c.Cluster.Image()
+		for _, want := range c.requestedMetadataTopics(image, request) {
+			t, missing := topicByNameOrID(image, metadataTopicName(want), want.TopicID, want.TopicID != [16]byte{})
+			if missing != nil || !c.isAllowed(authz.Describe, authz.Topic, t.Name) {
+				continue
+			}
+
+			for _, p := range t.Partitions {
+				if !yield(p.RaftGroup) {
+					return
+				}
+			}
+		}
 	}
-	c.Respond(r)
 }
 
 // autoCreateTopic creates a topic that a request refers to. It returns nil if the topic already

@@ -16,6 +16,7 @@ import (
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/protocol/batch"
 	"github.com/troupe-mq/troupe/raft/metadata"
+	"github.com/troupe-mq/troupe/storage"
 )
 
 // Version notes
@@ -44,6 +45,7 @@ type produceState struct {
 	call             *Call
 	response         *kmsg.ProduceResponse
 	acks             int16
+	deadline         time.Time         // end of the request's timeout
 	recordErrorCount int               // record errors in the response; used only by the reader goroutine
 	firstTxnBatches  int               // see countFirstTxnBatches
 	deferred         []partitionAppend // appends delayed by throttling
@@ -57,9 +59,16 @@ type produceState struct {
 	// release frees the request's memory after the last append completes, which may be long after a
 	// timeout response.
 	release   func()
+	redirects []produceRedirect
 	responded bool
 	timer     actors.Timer
 	counters  *inflight.Counters
+}
+
+// produceRedirect is a rejected partition whose response needs a leader hint.
+type produceRedirect struct {
+	partition *metadata.Partition
+	response  *kmsg.ProduceResponseTopicPartition
 }
 
 // produce handles a Produce request. It validates each batch and sends it to the partition's leader
@@ -68,10 +77,12 @@ func produce(c *Call) {
 	request := new(*c.Body.(*kmsg.ProduceRequest)) // a copy, because in-process callers reuse their requests
 	c.Body = request
 	r := request.ResponseKind().(*kmsg.ProduceResponse)
+	timeout := time.Duration(request.TimeoutMillis) * time.Millisecond
 	p := &produceState{
 		call:            c,
 		response:        r,
 		acks:            request.Acks,
+		deadline:        c.Cluster.Runtime().Now().Add(timeout),
 		firstTxnBatches: countFirstTxnBatches(request),
 		remaining:       1,
 		release:         c.pending.Hold(),
@@ -88,7 +99,6 @@ func produce(c *Call) {
 	request.Topics = nil // The replicas copy the records, so the frame can be freed before they are committed.
 	p.schemas = nil
 
-	timeout := time.Duration(request.TimeoutMillis) * time.Millisecond
 	p.scheduleDeferredAppends(timeout)
 	if request.Acks != 0 {
 		p.startTimeout(timeout)
@@ -181,7 +191,31 @@ func (p *produceState) respondLocked() {
 		p.finishWithoutResponse()
 		return
 	}
+	if len(p.redirects) > 0 {
+		p.respondWithLeaderHints()
+		return
+	}
 	p.call.Respond(p.response)
+}
+
+// respondWithLeaderHints sends the response once the rejected partitions have their new leaders. A
+// leader that transfers a partition rejects its queued writes before it knows its successor. The
+// caller must have set p.responded, after which nothing else modifies the response.
+func (p *produceState) respondWithLeaderHints() {
+	raftGroups := func(yield func(storage.RaftGroupID) bool) {
+		for _, r := range p.redirects {
+			if !yield(r.partition.RaftGroup) {
+				return
+			}
+		}
+	}
+
+	p.call.afterElections(raftGroups, p.deadline.Sub(p.call.Cluster.Runtime().Now()), func() {
+		for _, r := range p.redirects {
+			p.addLeaderHint(r.partition, r.response)
+		}
+		p.call.Respond(p.response)
+	})
 }
 
 // finishWithoutResponse completes a request with acks=0. Such requests also remain in flight until
@@ -246,9 +280,9 @@ func (p *produceState) appendPartition(
 		if leader.ref != nil {
 			leader.ref.NotifyRejected(request.Records) // This replica may become leader soon.
 		}
-		p.mu.Lock() // Another partition's callback may add a leader hint concurrently.
+		p.mu.Lock() // Another partition's callback may add a redirect concurrently.
 		defer p.mu.Unlock()
-		p.addLeaderHint(leader.partition, part)
+		p.addRedirectLocked(leader.partition, part)
 		return err
 	}
 
@@ -395,19 +429,22 @@ func (p *produceState) setAppendResult(
 	if a.Err != nil {
 		setProduceError(part, producerError(a.Err, p.response.Version))
 		if a.Err.Kafka == kerr.NotLeaderForPartition {
-			p.addLeaderHint(partition, part)
+			p.addRedirectLocked(partition, part)
 		}
 	}
 }
 
-// addLeaderHint adds the current leader and its endpoint to the response (KIP-951). The caller must
-// hold p.mu.
-func (p *produceState) addLeaderHint(partition *metadata.Partition, part *kmsg.ProduceResponseTopicPartition) {
-	if p.response.Version < 10 {
-		return
+// addRedirectLocked requests a leader hint for a partition, which is nil if it does not exist.
+// Clients of versions without hints send a Metadata request, which waits for the election instead.
+func (p *produceState) addRedirectLocked(partition *metadata.Partition, part *kmsg.ProduceResponseTopicPartition) {
+	if partition != nil && p.response.Version >= 10 {
+		p.redirects = append(p.redirects, produceRedirect{partition: partition, response: part})
 	}
+}
 
-	h := p.call.leaderHintFor(partition)
+// addLeaderHint adds the current leader and its endpoint to the response (KIP-951).
+func (p *produceState) addLeaderHint(partition *metadata.Partition, part *kmsg.ProduceResponseTopicPartition) {
+	h := p.call.currentLeader(partition)
 	part.CurrentLeader.LeaderID = int32(h.node)
 	part.CurrentLeader.LeaderEpoch = h.epoch
 	if h.node < 0 {

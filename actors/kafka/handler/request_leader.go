@@ -83,6 +83,15 @@ type leaderHint struct {
 // leaderHintFor returns a redirect to the latest known leader of p, which may be nil. It never
 // redirects to this node.
 func (c *Call) leaderHintFor(p *metadata.Partition) leaderHint {
+	if h := c.currentLeader(p); h.node != c.Cluster.Self() {
+		return h
+	}
+	return leaderHint{node: -1, epoch: -1}
+}
+
+// currentLeader is like leaderHintFor, but can return this node, which may have won an election
+// since it rejected the request.
+func (c *Call) currentLeader(p *metadata.Partition) leaderHint {
 	h := leaderHint{node: -1, epoch: -1}
 	if p == nil {
 		return h
@@ -95,10 +104,7 @@ func (c *Call) leaderHintFor(p *metadata.Partition) leaderHint {
 	leader, epoch := latestKnownLeader(p, c.Cluster.Leadership(p.RaftGroup), localView)
 
 	node := c.Cluster.Image().Nodes[leader]
-	switch {
-	case leader == c.Cluster.Self():
-		return h
-	case node == nil || !acceptsClients(c.Cluster.Health().Of(leader)):
+	if node == nil || !acceptsClients(c.Cluster.Health().Of(leader)) {
 		return leaderHint{node: -1, epoch: epoch}
 	}
 

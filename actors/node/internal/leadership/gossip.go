@@ -25,6 +25,7 @@ func (mgr *Manager) RunGossip() {
 			return
 		default:
 			mgr.cache.pruneDeleted(mgr.nodeCtx.Image())
+			mgr.pruneElections()
 			mgr.broadcast(mgr.cache.announcementsToSend(true))
 			nextFull = mgr.nodeCtx.Now().Add(fullGossipInterval)
 		}

@@ -36,6 +36,7 @@ type Manager struct {
 	replicas  Replicas
 	space     SpaceMonitor
 	cache     *leaderCache
+	elections electionTracker
 	draining  atomic.Bool // set by Drain and never cleared
 	evacuated atomic.Bool
 
@@ -98,9 +99,11 @@ func (mgr *Manager) isCurrent(a announcement) bool {
 
 	// An isolated leader counts only while a majority of its voters is alive.
 	p := mgr.nodeCtx.Image().RaftGroup(a.raftGroup)
-	if p == nil {
-		return false
-	}
+	return p != nil && hasLiveMajority(p, view)
+}
+
+// hasLiveMajority reports whether a majority of a partition's voters is alive.
+func hasLiveMajority(p *metadata.Partition, view *nodehealth.View) bool {
 	voters := clusterhealth.VoterNodes(p)
 	alive := 0
 	for _, id := range voters {

@@ -1,0 +1,112 @@
+package handler
+
+import (
+	"context"
+	"sync/atomic"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/troupe-mq/troupe/actors/component/clusterinfo"
+	"github.com/troupe-mq/troupe/actors/kafka/server"
+	"github.com/troupe-mq/troupe/raft/metadata"
+	"github.com/troupe-mq/troupe/storage"
+)
+
+// electingCluster is a cluster in which t-0 is electing a leader. Node 3 wins as soon as a request
+// waits for the election.
+type electingCluster struct {
+	noReplicaCluster
+	elected atomic.Bool
+}
+
+func newElectingCluster(t *testing.T) *electingCluster {
+	c := &electingCluster{noReplicaCluster: noReplicaCluster{newFakeCluster(t, 3)}}
+	c.Image().Nodes[3].Listeners = []metadata.Listener{{Host: "three", Port: 9092}}
+	return c
+}
+
+func (c *electingCluster) MetaLeader() metadata.NodeID { return 1 }
+
+func (c *electingCluster) IsElecting(storage.RaftGroupID) bool { return !c.elected.Load() }
+
+func (c *electingCluster) AwaitElection(context.Context, storage.RaftGroupID) error {
+	c.elected.Store(true)
+	return nil
+}
+
+func (c *electingCluster) Leadership(storage.RaftGroupID) clusterinfo.LeaderAndISR {
+	if !c.elected.Load() {
+		return clusterinfo.LeaderAndISR{}
+	}
+	return clusterinfo.LeaderAndISR{Known: true, Node: 3, Epoch: 7}
+}
+
+// awaitResponse passes a request to a handler and waits for the response.
+func awaitResponse(c Cluster, handle func(*Call), body kmsg.Request) kmsg.Response {
+	pending := server.NewPending()
+	request := &server.Request{Body: body, Connection: &server.Connection{Values: map[string]any{}}}
+	handle(&Call{Request: request, Cluster: c, pending: pending})
+
+	<-pending.Ready()
+	return pending.Response()
+}
+
+func TestMetadataWaitsForElection(t *testing.T) {
+	for name, topics := range map[string][]kmsg.MetadataRequestTopic{
+		"all topics": nil,
+		"by name":    {{Topic: kmsg.StringPtr("t")}},
+		"by ID":      {{TopicID: metadata.TopicID{1}}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			request := &kmsg.MetadataRequest{Version: 12, Topics: topics}
+
+			response := awaitResponse(newElectingCluster(t), clusterMetadata, request).(*kmsg.MetadataResponse)
+
+			if got := response.Topics[0].Partitions[0].Leader; got != 3 {
+				t.Errorf("got leader %d, want 3", got)
+			}
+		})
+	}
+}
+
+func TestMetadataIgnoresElectionOfOtherTopic(t *testing.T) {
+	c := newElectingCluster(t)
+	request := &kmsg.MetadataRequest{Version: 12, Topics: []kmsg.MetadataRequestTopic{{Topic: kmsg.StringPtr("u")}}}
+
+	awaitResponse(c, clusterMetadata, request)
+
+	if c.elected.Load() {
+		t.Error("the request waited for a topic that it does not name")
+	}
+}
+
+func TestProduceWaitsForLeaderHint(t *testing.T) {
+	for name, test := range map[string]struct {
+		version    int16
+		timeoutMS  int32
+		wantLeader int32
+	}{
+		"hint":                 {version: 10, timeoutMS: 3_600_000, wantLeader: 3},
+		"expired timeout":      {version: 10, timeoutMS: 0, wantLeader: -1},
+		"version without hint": {version: 9, timeoutMS: 3_600_000, wantLeader: -1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			request := &kmsg.ProduceRequest{
+				Version: test.version, Acks: -1, TimeoutMillis: test.timeoutMS,
+				Topics: []kmsg.ProduceRequestTopic{{Topic: "t", Partitions: []kmsg.ProduceRequestTopicPartition{{}}}},
+			}
+
+			response := awaitResponse(newElectingCluster(t), produce, request).(*kmsg.ProduceResponse)
+
+			got := response.Topics[0].Partitions[0]
+			if got.ErrorCode != kerr.NotLeaderForPartition.Code {
+				t.Errorf("got error code %d, want NOT_LEADER_OR_FOLLOWER", got.ErrorCode)
+			}
+			if got.CurrentLeader.LeaderID != test.wantLeader {
+				t.Errorf("got leader hint %d, want %d", got.CurrentLeader.LeaderID, test.wantLeader)
+			}
+		})
+	}
+}
