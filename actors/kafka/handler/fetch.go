@@ -3,6 +3,7 @@ package handler
 import (
 	"errors"
 	"sync/atomic"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -16,6 +17,7 @@ import (
 	"github.com/troupe-mq/troupe/protocol/batch"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/raft/partition"
+	"github.com/troupe-mq/troupe/storage"
 )
 
 // Version notes
@@ -59,12 +61,22 @@ type fetchState struct {
 	// missingBytes is the amount by which the last read fell short of MinBytes, or 0 before the first read.
 	// A retry rereads all records, so it is skipped until that amount may have been written.
 	missingBytes int64
+
+	deadline  time.Time       // end of MaxWaitMillis
+	redirects []fetchRedirect // of the final response
+}
+
+// fetchRedirect is a rejected partition whose response needs a leader hint.
+type fetchRedirect struct {
+	partition    *metadata.Partition
+	topic, index int // position in the response
 }
 
 // fetch handles a Fetch request. It responds immediately if MinBytes are available, an error occurs
 // or MaxWaitMillis is not positive. Otherwise it waits on a new goroutine.
 func (s *fetchSessions) fetch(c *Call) {
 	f := &fetchState{call: c, request: c.Body.(*kmsg.FetchRequest), sessions: s}
+	f.deadline = c.Cluster.Runtime().Now().Add(time.Duration(f.request.MaxWaitMillis) * time.Millisecond)
 	if err := f.openSession(); err != nil {
 		if f.session != nil {
 			f.session.release()
@@ -194,8 +206,35 @@ func (f *fetchState) reject(err *protocol.Error) {
 	f.call.Respond(r)
 }
 
-// finish releases the fetch's resources and sends the response.
+// finish sends the response once the rejected partitions have their new leaders.
 func (f *fetchState) finish(r *protocol.FetchResponse) {
+	if len(f.redirects) == 0 {
+		f.respond(r)
+		return
+	}
+
+	limit := f.deadline.Sub(f.call.Cluster.Runtime().Now())
+	if f.evicted.Load() {
+		limit = 0
+	}
+	raftGroups := func(yield func(storage.RaftGroupID) bool) {
+		for _, redirect := range f.redirects {
+			if !yield(redirect.partition.RaftGroup) {
+				return
+			}
+		}
+	}
+
+	f.call.afterElections(raftGroups, limit, func() {
+		for _, redirect := range f.redirects {
+			f.addLeaderHint(redirect, r)
+		}
+		f.respond(r)
+	})
+}
+
+// respond releases the fetch's resources and sends the response.
+func (f *fetchState) respond(r *protocol.FetchResponse) {
 	f.sessions.waiters.unregister(f)
 	f.session.release()
 	f.sessions.counters.Release(inflight.Fetches, 1)
@@ -369,8 +408,9 @@ type partitionFetchResult struct {
 	cached   *cachedPartition
 	response kmsg.FetchResponseTopicPartition
 	records  protocol.RecordChunks
-	ref      *replica.Ref // replica that served the read
-	atEnd    bool         // the response had capacity, and the fetch offset is the end of the readable records
+	rejected *metadata.Partition // set if the response needs a leader hint
+	ref      *replica.Ref        // replica that served the read
+	atEnd    bool                // the response had capacity, and the fetch offset is the end of the readable records
 }
 
 // isChanged reports whether the result tells the session's client anything new.
@@ -407,7 +447,10 @@ func (f *fetchState) readPartition(
 		out.PreferredReadReplica = int32(f.redirectAfterError(local, err))
 		result.respondNow = result.respondNow || out.PreferredReadReplica < 0 || local.view == nil
 		out.ErrorCode = err.Kafka.Code
-		f.addLeaderHint(local.partition, out, result)
+		isLeadershipError := err.Kafka == kerr.NotLeaderForPartition || err.Kafka == kerr.FencedLeaderEpoch
+		if isLeadershipError && f.request.Version >= 12 {
+			p.rejected = local.partition
+		}
 		return p
 	}
 
@@ -561,27 +604,25 @@ func (f *fetchState) addToResponse(result *fetchResult, p partitionFetchResult) 
 		index = result.response.AddTopic(t)
 		result.topics[key] = index
 	}
+	if p.rejected != nil {
+		position := len(result.response.Topics[index].Partitions)
+		f.redirects = append(f.redirects, fetchRedirect{partition: p.rejected, topic: index, index: position})
+	}
 	result.response.AddPartition(index, p.response, p.records)
 }
 
 // addLeaderHint adds the current leader to a leadership error (version 12), and the leader's
 // endpoint to the response (version 16, KIP-951).
-func (f *fetchState) addLeaderHint(p *metadata.Partition, out *kmsg.FetchResponseTopicPartition, result *fetchResult) {
-	if out.ErrorCode != kerr.NotLeaderForPartition.Code && out.ErrorCode != kerr.FencedLeaderEpoch.Code {
-		return
-	}
-	if f.request.Version < 12 {
-		return
-	}
-
-	h := f.call.leaderHintFor(p)
+func (f *fetchState) addLeaderHint(redirect fetchRedirect, r *protocol.FetchResponse) {
+	h := f.call.currentLeader(redirect.partition)
+	out := &r.Topics[redirect.topic].Partitions[redirect.index]
 	out.CurrentLeader.LeaderID = int32(h.node)
 	out.CurrentLeader.LeaderEpoch = h.epoch
 	if f.request.Version < 16 || h.node < 0 {
 		return
 	}
 
-	for _, b := range result.response.Brokers {
+	for _, b := range r.Brokers {
 		if b.NodeID == int32(h.node) {
 			return
 		}
@@ -592,5 +633,5 @@ func (f *fetchState) addLeaderHint(p *metadata.Partition, out *kmsg.FetchRespons
 	b.Host = h.endpoint.Host
 	b.Port = h.endpoint.Port
 	b.Rack = h.rack
-	result.response.Brokers = append(result.response.Brokers, b)
+	r.Brokers = append(r.Brokers, b)
 }

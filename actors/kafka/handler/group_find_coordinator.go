@@ -1,16 +1,19 @@
 package handler
 
 import (
+	"iter"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/troupe-mq/troupe/actors/component/clusterinfo"
 	"github.com/troupe-mq/troupe/actors/security/authz"
 	"github.com/troupe-mq/troupe/actors/topicadmin"
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/protocol/coordination"
 	"github.com/troupe-mq/troupe/raft/metadata"
+	"github.com/troupe-mq/troupe/storage"
 )
 
 // Version notes
@@ -57,14 +60,39 @@ func findCoordinator(c *Call) {
 		return
 	}
 
-	c.withCoordinatorTopic(*kind, func(*metadata.Topic) {
-		r := buildFindCoordinatorResponse(c, request)
-		isMissing := func(e kmsg.FindCoordinatorResponseCoordinator) bool { return e.ErrorCode != 0 }
-		if r.ErrorCode != 0 || slices.ContainsFunc(r.Coordinators, isMissing) {
-			c.disconnectIfUnhealthy()
-		}
-		c.Respond(r)
+	c.withCoordinatorTopic(*kind, func(t *metadata.Topic) {
+		c.afterElections(coordinatorRaftGroups(t, request), clusterinfo.MaxElectionWait, func() {
+			r := buildFindCoordinatorResponse(c, request)
+			isMissing := func(e kmsg.FindCoordinatorResponseCoordinator) bool { return e.ErrorCode != 0 }
+			if r.ErrorCode != 0 || slices.ContainsFunc(r.Coordinators, isMissing) {
+				c.disconnectIfUnhealthy()
+			}
+			c.Respond(r)
+		})
 	})
+}
+
+// coordinatorRaftGroups returns the Raft group of each requested key in the internal topic t, which
+// is nil if it does not exist.
+func coordinatorRaftGroups(t *metadata.Topic, request *kmsg.FindCoordinatorRequest) iter.Seq[storage.RaftGroupID] {
+	return func(yield func(storage.RaftGroupID) bool) {
+		if t == nil {
+			return
+		}
+		for _, key := range coordinatorKeys(request) {
+			if !yield(t.Partitions[coordination.PartitionOf(key, len(t.Partitions))].RaftGroup) {
+				return
+			}
+		}
+	}
+}
+
+// coordinatorKeys returns the requested groups or transactional IDs.
+func coordinatorKeys(request *kmsg.FindCoordinatorRequest) []string {
+	if request.Version < 4 {
+		return []string{request.CoordinatorKey}
+	}
+	return request.CoordinatorKeys
 }
 
 // withCoordinatorTopic calls then with the coordinator's internal topic, creating it if necessary.
@@ -88,11 +116,8 @@ func (c *Call) withCoordinatorTopic(kind coordinatorType, then func(*metadata.To
 // canDescribeAnyKey reports whether the client may describe at least one requested group or
 // transactional ID.
 func (c *Call) canDescribeAnyKey(kind *coordinatorType, request *kmsg.FindCoordinatorRequest) bool {
-	keys := request.CoordinatorKeys
-	if request.Version < 4 {
-		keys = []string{request.CoordinatorKey}
-	}
-	return slices.ContainsFunc(keys, func(key string) bool { return c.isAllowed(authz.Describe, kind.kind, key) })
+	canDescribe := func(key string) bool { return c.isAllowed(authz.Describe, kind.kind, key) }
+	return slices.ContainsFunc(coordinatorKeys(request), canDescribe)
 }
 
 func buildFindCoordinatorResponse(c *Call, request *kmsg.FindCoordinatorRequest) *kmsg.FindCoordinatorResponse {

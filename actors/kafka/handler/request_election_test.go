@@ -4,12 +4,12 @@ import (
 	"context"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/troupe-mq/troupe/actors/component/clusterinfo"
-	"github.com/troupe-mq/troupe/actors/kafka/server"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
 )
@@ -43,16 +43,6 @@ func (c *electingCluster) Leadership(storage.RaftGroupID) clusterinfo.LeaderAndI
 	return clusterinfo.LeaderAndISR{Known: true, Node: 3, Epoch: 7}
 }
 
-// awaitResponse passes a request to a handler and waits for the response.
-func awaitResponse(c Cluster, handle func(*Call), body kmsg.Request) kmsg.Response {
-	pending := server.NewPending()
-	request := &server.Request{Body: body, Connection: &server.Connection{Values: map[string]any{}}}
-	handle(&Call{Request: request, Cluster: c, pending: pending})
-
-	<-pending.Ready()
-	return pending.Response()
-}
-
 func TestMetadataWaitsForElection(t *testing.T) {
 	for name, topics := range map[string][]kmsg.MetadataRequestTopic{
 		"all topics": nil,
@@ -62,7 +52,7 @@ func TestMetadataWaitsForElection(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			request := &kmsg.MetadataRequest{Version: 12, Topics: topics}
 
-			response := awaitResponse(newElectingCluster(t), clusterMetadata, request).(*kmsg.MetadataResponse)
+			response := callHandler[*kmsg.MetadataResponse](t, newElectingCluster(t), clusterMetadata, request)
 
 			if got := response.Topics[0].Partitions[0].Leader; got != 3 {
 				t.Errorf("got leader %d, want 3", got)
@@ -75,7 +65,7 @@ func TestMetadataIgnoresElectionOfOtherTopic(t *testing.T) {
 	c := newElectingCluster(t)
 	request := &kmsg.MetadataRequest{Version: 12, Topics: []kmsg.MetadataRequestTopic{{Topic: kmsg.StringPtr("u")}}}
 
-	awaitResponse(c, clusterMetadata, request)
+	callHandler[*kmsg.MetadataResponse](t, c, clusterMetadata, request)
 
 	if c.elected.Load() {
 		t.Error("the request waited for a topic that it does not name")
@@ -98,7 +88,7 @@ func TestProduceWaitsForLeaderHint(t *testing.T) {
 				Topics: []kmsg.ProduceRequestTopic{{Topic: "t", Partitions: []kmsg.ProduceRequestTopicPartition{{}}}},
 			}
 
-			response := awaitResponse(newElectingCluster(t), produce, request).(*kmsg.ProduceResponse)
+			response := callHandler[*kmsg.ProduceResponse](t, newElectingCluster(t), produce, request)
 
 			got := response.Topics[0].Partitions[0]
 			if got.ErrorCode != kerr.NotLeaderForPartition.Code {
@@ -108,5 +98,44 @@ func TestProduceWaitsForLeaderHint(t *testing.T) {
 				t.Errorf("got leader hint %d, want %d", got.CurrentLeader.LeaderID, test.wantLeader)
 			}
 		})
+	}
+}
+
+func TestFetchWaitsForLeaderHint(t *testing.T) {
+	for name, test := range map[string]struct {
+		maxWaitMS  int32
+		wantLeader int32
+	}{
+		"hint":    {maxWaitMS: 3_600_000, wantLeader: 3},
+		"no wait": {maxWaitMS: 0, wantLeader: -1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := newElectingCluster(t)
+			maxBytes := func() int64 { return 1 << 20 }
+			sessions := newFetchSessions(func() int { return 1 }, maxBytes, time.Now, c.InFlight())
+			request := kmsg.NewPtrFetchRequest()
+			request.Version = 12
+			request.ReplicaID = -1
+			request.MaxWaitMillis = test.maxWaitMS
+			request.Topics = []kmsg.FetchRequestTopic{{Topic: "t", Partitions: []kmsg.FetchRequestTopicPartition{{}}}}
+
+			response := callHandler[*kmsg.FetchResponse](t, c, sessions.fetch, request)
+
+			if got := response.Topics[0].Partitions[0].CurrentLeader.LeaderID; got != test.wantLeader {
+				t.Errorf("got leader hint %d, want %d", got, test.wantLeader)
+			}
+		})
+	}
+}
+
+func TestFindCoordinatorWaitsForElection(t *testing.T) {
+	c := newElectingCluster(t)
+	c.Image().Topics[metadata.ConsumerOffsets] = c.Image().Topics["t"]
+	request := &kmsg.FindCoordinatorRequest{Version: 4, CoordinatorKeys: []string{"g"}}
+
+	response := callHandler[*kmsg.FindCoordinatorResponse](t, c, findCoordinator, request)
+
+	if got := response.Coordinators[0].NodeID; got != 3 {
+		t.Errorf("got coordinator %d, want 3", got)
 	}
 }
