@@ -125,6 +125,9 @@ func (svc *services) AwaitElection(ctx context.Context, s storage.RaftGroupID) e
 	return svc.leaders.AwaitElection(ctx, s)
 }
 
+// IsLagging implements handler.Topology.
+func (svc *services) IsLagging(follower *replica.View) bool { return svc.leaders.IsLagging(follower) }
+
 // TransferLeadership implements handler.LeaderClient.
 func (svc *services) TransferLeadership(ctx context.Context, s storage.RaftGroupID, to metadata.NodeID) error {
 	return svc.leaders.Transfer(ctx, s, to)

@@ -95,6 +95,8 @@ type Topology interface {
 	// AwaitLeaderships blocks until ok returns true or ctx is done. It calls ok again after each
 	// leadership update.
 	AwaitLeaderships(ctx context.Context, ok func() bool) error
+	// IsLagging reports whether the leader considers a local follower too slow to serve consumers.
+	IsLagging(follower *replica.View) bool
 	// IsElecting reports whether an election or leadership transfer of a partition is recent and can
 	// succeed.
 	IsElecting(s storage.RaftGroupID) bool

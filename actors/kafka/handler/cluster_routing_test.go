@@ -162,3 +162,32 @@ func TestRoutingHidesOutdatedErrorsOfFencedNode(t *testing.T) {
 		t.Errorf("got error %v, want NOT_LEADER_OR_FOLLOWER", err)
 	}
 }
+
+// laggingCluster is a cluster in which all local followers lag, or none does.
+type laggingCluster struct {
+	*fakeCluster
+	lagging bool
+}
+
+func (c laggingCluster) IsLagging(*replica.View) bool { return c.lagging }
+
+func TestRoutingReturnsConsumerOfLaggingFollowerToLeader(t *testing.T) {
+	for name, test := range map[string]struct {
+		role    replica.Role
+		rack    string
+		lagging bool
+		want    bool
+	}{
+		"lagging follower":     {role: replica.Follower, rack: "b", lagging: true, want: true},
+		"lagging read replica": {role: replica.Learner, rack: "b", lagging: true, want: true},
+		"follower in sync":     {role: replica.Follower, rack: "b", lagging: false, want: false},
+		"client without rack":  {role: replica.Follower, rack: "", lagging: true, want: false},
+	} {
+		f := newRackFetch(laggingCluster{lagging: test.lagging})
+		f.request.Rack = test.rack
+
+		if got := f.mustReturnToLeader(&replica.View{Role: test.role}); got != test.want {
+			t.Errorf("%s: return to the leader = %t, want %t", name, got, test.want)
+		}
+	}
+}

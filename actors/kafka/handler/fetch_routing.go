@@ -39,7 +39,16 @@ func (f *fetchState) lookupReplica(image *metadata.Image, cached *cachedPartitio
 	if !acceptsClients(local) {
 		return l, errFencedFetch
 	}
+	if err == nil && f.mustReturnToLeader(l.view) {
+		return l, errNotLeader(l.partition)
+	}
 	return l, err
+}
+
+// mustReturnToLeader reports whether a consumer that the leader sent to this replica should leave
+// it because it lags. Only a rack-aware consumer is redirected; other clients chose the replica.
+func (f *fetchState) mustReturnToLeader(v *replica.View) bool {
+	return v.Role != replica.Leader && IsRackAwareFetch(f.request) && f.call.Cluster.IsLagging(v)
 }
 
 // preferredReadReplica returns another node in the consumer's rack from which it should fetch

@@ -20,6 +20,7 @@ type announcement struct {
 	node      metadata.NodeID
 	inSync    []storage.ReplicaID
 	caughtUp  []storage.ReplicaID // subset of inSync
+	readers   []storage.ReplicaID // replicas outside inSync that may serve consumers
 	seq       uint64              // orders one leader's announcements within an epoch
 }
 
@@ -72,13 +73,21 @@ func (l *leaderCache) updateLocal(v *replica.View) {
 		return
 	}
 
+	var readers []storage.ReplicaID
+	for _, id := range v.Readers {
+		if !slices.Contains(v.InSync, id) {
+			readers = append(readers, id)
+		}
+	}
+
 	l.mu.Lock()
 	prev, ok := l.leaders[v.RaftGroup]
 	sameLeader := ok && prev.epoch == v.Epoch && prev.node == l.self
 
 	// A change of only the caught-up voters is announced too, because peers use them, for example
 	// for can-restart and readiness.
-	unchanged := sameLeader && slices.Equal(prev.inSync, v.InSync) && slices.Equal(prev.caughtUp, v.CaughtUp)
+	sameVoters := slices.Equal(prev.inSync, v.InSync) && slices.Equal(prev.caughtUp, v.CaughtUp)
+	unchanged := sameLeader && sameVoters && slices.Equal(prev.readers, readers)
 	superseded := ok && prev.epoch > v.Epoch
 	ignored := unchanged || superseded
 	if !ignored {
@@ -89,6 +98,7 @@ func (l *leaderCache) updateLocal(v *replica.View) {
 			node:      l.self,
 			inSync:    v.InSync,
 			caughtUp:  v.CaughtUp,
+			readers:   readers,
 			seq:       l.seq,
 		}
 		l.unsent[v.RaftGroup] = struct{}{}
@@ -183,7 +193,7 @@ func (l *leaderCache) announcementsToSend(all bool) []announcement {
 }
 
 // encodeAnnouncements encodes each announcement as uvarints: Raft group, epoch, sequence number,
-// the ISR and the caught-up voters. Each list is a length followed by replica IDs.
+// the ISR, the caught-up voters and the readers. Each list is a length followed by replica IDs.
 func encodeAnnouncements(announcements []announcement) ([]byte, error) {
 	var b []byte
 	for _, a := range announcements {
@@ -192,6 +202,7 @@ func encodeAnnouncements(announcements []announcement) ([]byte, error) {
 		b = binary.AppendUvarint(b, a.seq)
 		b = appendReplicaIDs(b, a.inSync)
 		b = appendReplicaIDs(b, a.caughtUp)
+		b = appendReplicaIDs(b, a.readers)
 	}
 	return b, nil
 }
@@ -229,6 +240,7 @@ func decodeAnnouncements(b []byte) ([]announcement, error) {
 		a := announcement{raftGroup: storage.RaftGroupID(next()), epoch: int32(next()), seq: next()}
 		a.inSync = nextReplicaIDs()
 		a.caughtUp = nextReplicaIDs()
+		a.readers = nextReplicaIDs()
 		announcements = append(announcements, a)
 	}
 	if bad {

@@ -83,3 +83,41 @@ func TestCaughtUpVotersAreAnnounced(t *testing.T) {
 		}
 	}
 }
+
+func TestFollowerLearnsThatItLags(t *testing.T) {
+	const voter, laggingVoter, reader, laggingReader = 7, 8, 9, 10
+	leader := newLeaderCache(1, new(nodectx.Signal))
+	follower := &Manager{cache: newLeaderCache(2, new(nodectx.Signal))}
+
+	// The second view differs only in its readers.
+	for _, readers := range [][]storage.ReplicaID{{voter, reader, laggingReader}, {voter, reader}} {
+		view := leaderView(256, 6)
+		view.InSync = []storage.ReplicaID{voter}
+		view.Readers = readers
+		leader.updateLocal(view)
+
+		encoded, _ := encodeAnnouncements(leader.announcementsToSend(false))
+		announcements, err := decodeAnnouncements(encoded)
+		if err != nil {
+			t.Fatal(err)
+		}
+		follower.cache.updateRemote(1, announcements)
+	}
+
+	for name, test := range map[string]struct {
+		replica storage.ReplicaID
+		epoch   int32
+		want    bool
+	}{
+		"voter":                 {replica: voter, epoch: 6, want: false},
+		"lagging voter":         {replica: laggingVoter, epoch: 6, want: true},
+		"read replica":          {replica: reader, epoch: 6, want: false},
+		"lagging read replica":  {replica: laggingReader, epoch: 6, want: true},
+		"outdated announcement": {replica: laggingVoter, epoch: 7, want: false},
+	} {
+		view := &replica.View{RaftGroup: 256, Replica: test.replica, Epoch: test.epoch}
+		if got := follower.IsLagging(view); got != test.want {
+			t.Errorf("%s: IsLagging = %t, want %t", name, got, test.want)
+		}
+	}
+}

@@ -153,6 +153,16 @@ func (mgr *Manager) CaughtUp(s storage.RaftGroupID, r storage.ReplicaID) bool {
 	return slices.Contains(latest.caughtUp, r)
 }
 
+// IsLagging reports whether the leader of a follower's epoch lists it neither as in sync nor as able
+// to serve consumers. A follower cannot measure its own lag, because appends bring it the commit index.
+func (mgr *Manager) IsLagging(follower *replica.View) bool {
+	latest, ok := mgr.cache.get(follower.RaftGroup)
+	if !ok || latest.epoch < follower.Epoch {
+		return false
+	}
+	return !slices.Contains(latest.inSync, follower.Replica) && !slices.Contains(latest.readers, follower.Replica)
+}
+
 // AnnouncedISR returns the voters of the latest announcement, even if its sender has failed, or nil.
 // The results must not be modified.
 func (mgr *Manager) AnnouncedISR(s storage.RaftGroupID) (inSync, caughtUp []storage.ReplicaID) {
