@@ -30,7 +30,7 @@ func describeCluster(c *Call) {
 
 	image := c.Cluster.Image()
 	r.ClusterID = image.ClusterID
-	r.ControllerID = int32(controllerID(c.Cluster))
+	r.ControllerID = int32(c.selectController())
 	for _, id := range slices.Sorted(maps.Keys(image.Nodes)) {
 		addr, ok := clientEndpoint(image.Nodes[id], c.Listener)
 		alive := c.Cluster.Alive(id)

@@ -170,7 +170,7 @@ func buildMetadataResponse(c *Call, request *kmsg.MetadataRequest, rejected map[
 	if image.ClusterID != "" {
 		r.ClusterID = &image.ClusterID
 	}
-	r.ControllerID = int32(controllerID(c.Cluster))
+	r.ControllerID = int32(c.selectController())
 
 	_, diagnostic := clusterinfo.FindDiagnosisTag(&request.UnknownTags)
 	health := c.Cluster.Health()
@@ -199,13 +199,16 @@ func buildMetadataResponse(c *Call, request *kmsg.MetadataRequest, rejected map[
 	return r
 }
 
-// controllerID returns the metadata leader. If the leader is unknown, it returns this node so that
-// clients can still send admin requests.
-func controllerID(c Cluster) metadata.NodeID {
-	if n := c.MetaLeader(); n >= 0 {
+// selectController returns the controller for a response, which is the metadata leader. If the leader
+// is unknown, it returns this node so that clients can still send admin requests. An unhealthy node
+// then also closes the connection, because another node may know the leader.
+func (c *Call) selectController() metadata.NodeID {
+	if n := c.Cluster.MetaLeader(); n >= 0 {
 		return n
 	}
-	return c.Self()
+
+	c.disconnectIfUnhealthy()
+	return c.Cluster.Self()
 }
 
 func rackOrNil(n *metadata.Node) *string {

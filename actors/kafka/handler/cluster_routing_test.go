@@ -191,3 +191,32 @@ func TestRoutingReturnsConsumerOfLaggingFollowerToLeader(t *testing.T) {
 		}
 	}
 }
+
+// isolatedCluster is the view of an isolated node that has no replicas and knows no metadata leader.
+type isolatedCluster struct{ noReplicaCluster }
+
+func (isolatedCluster) MetaLeader() metadata.NodeID { return -1 }
+func (isolatedCluster) HasLeaderReplica() bool      { return false }
+
+func TestRoutingDisconnectsAdminClientOfIsolatedNode(t *testing.T) {
+	for name, test := range map[string]struct {
+		handle  func(*Call)
+		request kmsg.Request
+	}{
+		"Metadata without topics": {
+			handle: clusterMetadata, request: &kmsg.MetadataRequest{Version: 12, Topics: []kmsg.MetadataRequestTopic{}},
+		},
+		"DescribeCluster": {handle: describeCluster, request: &kmsg.DescribeClusterRequest{}},
+	} {
+		c := isolatedCluster{noReplicaCluster{newFakeCluster(t, 3)}}
+		c.health = nodeStatuses{1: isolatedNode}
+		pending := server.NewPending()
+		pending.SetConnectionAge(time.Minute)
+
+		test.handle(&Call{Request: &server.Request{Body: test.request}, Cluster: c, pending: pending})
+
+		if !pending.ClosesConnection() {
+			t.Errorf("%s: the connection remains open, want it closed", name)
+		}
+	}
+}
