@@ -70,6 +70,12 @@ func (p *Partition) findRejected(id int64) int {
 	return slices.IndexFunc(p.rejected, func(t RejectedBatch) bool { return t.id == id })
 }
 
+// isExpectedRetry reports whether b repeats the lowest rejected sequence of its producer.
+func (p *Partition) isExpectedRetry(b batch.Batch) bool {
+	at := p.findRejected(b.ProducerID())
+	return at >= 0 && p.rejected[at].epoch == b.ProducerEpoch() && p.rejected[at].first == b.BaseSequence()
+}
+
 // clearRejected removes a producer's rejection after any leader accepts one of its batches.
 func (p *Partition) clearRejected(id int64) {
 	if at := p.findRejected(id); at >= 0 {

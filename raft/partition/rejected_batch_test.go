@@ -132,19 +132,67 @@ func TestRejectedBatchesEvictOldest(t *testing.T) {
 // seedLog commits a record without a producer ID, after which unknown producers may start at any sequence.
 func (s *singleReplica) seedLog() { s.commit(plainBatch("seed")) }
 
-// The first batch can be rejected before the replica exists, so that no rejection is recorded.
-func TestEmptyLogRequiresSequenceZero(t *testing.T) {
-	s := newSingleReplica(t, Limits{})
-	expectRejection := func(seq int32) {
-		t.Helper()
-		_, err := s.p.Stage(batchSpec{producer: 7, seq: seq}.batch(), StageOptions{AppendTime: -1})
-		if err == nil || err.Kafka != kerr.OutOfOrderSequenceNumber {
-			t.Fatalf("sequence %d: got %v, want OUT_OF_ORDER_SEQUENCE_NUMBER", seq, err)
-		}
+// On an empty log, a sequence above 0 may continue a deleted topic, or may follow a batch that was
+// rejected before the replica existed. Only the retry of the oldest batch is accepted.
+func TestEmptyLogAcceptsOnlyOldestBatch(t *testing.T) {
+	type send struct {
+		epoch    int16
+		sequence int32
+		want     *kerr.Error
 	}
-	expectRejection(1)
+	retry := kerr.RequestTimedOut
+
+	for name, sends := range map[string][]send{
+		"recreated topic": {
+			{sequence: 5, want: retry}, {sequence: 6, want: retry},
+			{sequence: 5}, {sequence: 6},
+		},
+		"first batch of a new producer is missing": {
+			{sequence: 1, want: retry}, {sequence: 2, want: retry},
+			{sequence: 0}, {sequence: 1}, {sequence: 2},
+		},
+		"first batch for a recreated topic is missing": {
+			{sequence: 6, want: retry},
+			{sequence: 5, want: retry}, {sequence: 6, want: retry},
+			{sequence: 5}, {sequence: 6},
+		},
+		"same sequence in a new epoch": {
+			{sequence: 1, want: retry},
+			{epoch: 1, sequence: 1, want: retry},
+			{epoch: 1, sequence: 0},
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newSingleReplica(t, Limits{})
+
+			for i, send := range sends {
+				b := batchSpec{producer: 7, epoch: send.epoch, seq: send.sequence}.batch()
+				var got *kerr.Error
+				if _, err := s.p.Stage(b, StageOptions{AppendTime: -1}); err != nil {
+					got = err.Kafka
+				}
+
+				if got != send.want {
+					t.Fatalf("batch %d with sequence %d: got %v, want %v", i, send.sequence, got, send.want)
+				}
+			}
+		})
+	}
+}
+
+// Another producer's first record must not let a batch overtake those that the empty log rejected.
+func TestEmptyLogRejectionOutlastsFirstRecord(t *testing.T) {
+	s := newSingleReplica(t, Limits{})
+	if _, err := s.p.Stage(batchSpec{producer: 7, seq: 1}.batch(), StageOptions{AppendTime: -1}); err == nil {
+		t.Fatal("sequence 1 was accepted by an empty log")
+	}
 	s.seedLog()
-	expectRejection(2)
+
+	_, err := s.p.Stage(batchSpec{producer: 7, seq: 2}.batch(), StageOptions{AppendTime: -1})
+	if err == nil || err.Kafka != kerr.OutOfOrderSequenceNumber {
+		t.Fatalf("sequence 2: got %v, want OUT_OF_ORDER_SEQUENCE_NUMBER", err)
+	}
+
 	for seq := range int32(3) {
 		s.stage(batchSpec{producer: 7, seq: seq})
 	}

@@ -65,6 +65,15 @@ var ErrTooManyProducers = protocol.Errorf(kerr.KafkaStorageError,
 	"the partition has reached its limit of idempotent producers: retry after an existing "+
 		"producer has been idle for several minutes")
 
+// errUnconfirmedSequence makes a producer resend its unacknowledged batches with the same sequences.
+//
+// OUT_OF_ORDER_SEQUENCE_NUMBER is fatal to librdkafka, as is UNKNOWN_PRODUCER_ID for a batch that it
+// has already retried. Sarama and KafkaJS fail the batch after either. Other retriable errors make
+// franz-go wait for its next metadata refresh.
+var errUnconfirmedSequence = protocol.Errorf(kerr.RequestTimedOut,
+	"the partition has never had records, and the producer did not start at sequence 0: "+
+		"retry, starting with the oldest unacknowledged batch")
+
 // effectiveProducerLimit applies the default and cap to StageOptions.MaxProducers.
 func effectiveProducerLimit(limit int) int {
 	if limit <= 0 || limit > MaxProducers {
@@ -249,13 +258,12 @@ func (p *Partition) validateProducerBatch(known *producer, b batch.Batch, o Stag
 	case o.RequireSequenceZero && b.BaseSequence() > 0:
 		return protocol.Errorf(kerr.OutOfOrderSequenceNumber, "producer %d began a transaction with sequence %d",
 			b.ProducerID(), b.BaseSequence())
-	case p.staged.next == 0 && b.BaseSequence() > 0:
-		// No producer state can have expired, so an earlier batch is missing. It may have been rejected before this
-		// replica existed (KAFKA-15591).
+	case p.staged.next == 0 && b.BaseSequence() > 0 && !p.isExpectedRetry(b):
+		// Either the producer continues its sequence from a deleted topic of the same name, or an
+		// earlier batch was rejected before this replica existed (KAFKA-15591). Clients retry their
+		// oldest batch first, so the retry shows where the sequence starts.
 		p.RecordRejection(b)
-		return protocol.Errorf(kerr.OutOfOrderSequenceNumber,
-			"producer %d sent sequence %d to a partition that has never had records: expected sequence 0",
-			b.ProducerID(), b.BaseSequence())
+		return errUnconfirmedSequence
 	case b.BaseSequence() >= 0 && p.atProducerLimit(o.MaxProducers): // Coordinators limit their unsequenced producers.
 		// The producer's next batches may be in flight. If capacity becomes free, none of them may
 		// be accepted as its first batch.

@@ -378,6 +378,12 @@ func TestNotEnoughReplicasPreservesOrder(t *testing.T) {
 		b.SetProducer(7, 0, sequence)
 		return kerr.TypedErrorForCode(c.produce(9, -1, b).ErrorCode)
 	}
+
+	// An empty log would reject the second batch even without a record of the first.
+	if code := c.produce(9, 1, batch.Build(newRecords(1))).ErrorCode; code != 0 {
+		t.Fatalf("write with acks=1: got error code %d, want 0", code)
+	}
+
 	if err := send(0); err != kerr.NotEnoughReplicas {
 		t.Fatalf("first batch: got %v, want NOT_ENOUGH_REPLICAS", err)
 	}
