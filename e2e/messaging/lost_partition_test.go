@@ -2,6 +2,7 @@ package messaging
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -17,6 +18,7 @@ import (
 	"github.com/troupe-mq/troupe/e2e/internal/inprocess"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 	"github.com/troupe-mq/troupe/e2e/troupetest/registrytest"
+	"github.com/troupe-mq/troupe/protocol/batch"
 	"github.com/troupe-mq/troupe/protocol/coordination"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
@@ -153,6 +155,113 @@ func TestLostPartitionIsRecreatedWithoutSkippingRecords(t *testing.T) {
 	polltest.Until(t, "the decommission finishes", func() bool { return c.node().Image().Nodes[lostNode] == nil })
 }
 
+// Sarama resets a group to the end if its committed offset is below the log start.
+func TestOffsetFetchSkipsLostLog(t *testing.T) {
+	t.Parallel()
+	c := startLossCluster(t, lostNode)
+	group, _ := c.keyOn(metadata.ConsumerOffsets, "idle", 1)
+	c.commit(group, 1)
+
+	c.Kill(lostNode)
+	c.recover(lostNode)
+	inprocess.AwaitMetadata(t, c.Cluster)
+	start := c.write(c.Client(), "new").Offset
+	c.wantCommitted(group, start)
+
+	// A member that has received nothing since the loss commits its old position again.
+	c.commit(group, 2)
+	c.wantCommitted(group, start)
+
+	c.commit(group, start+1)
+	c.wantCommitted(group, start+1)
+}
+
+// wantCommitted checks a group's offset in t-0, both by name and among all offsets of the group.
+func (c lossCluster) wantCommitted(group string, want int64) {
+	c.t.Helper()
+	for _, topics := range [][]kmsg.OffsetFetchRequestTopic{nil, {{Topic: "t", Partitions: []int32{0}}}} {
+		request := kmsg.NewPtrOffsetFetchRequest()
+		request.Group = group
+		request.Topics = topics
+
+		response := dialTxn(c.t, c.Address(1)).roundTrip(request, 7).(*kmsg.OffsetFetchResponse)
+		c.check(kerr.ErrorForCode(response.ErrorCode))
+
+		if got := response.Topics[0].Partitions[0].Offset; got != want {
+			c.t.Errorf("OffsetFetch for topics %v: got offset %d, want %d", topics, got, want)
+		}
+	}
+}
+
+// Kafka Streams restores a store until its position reaches the end offset, although the recreated
+// changelog has no record that could advance it.
+func TestFetchLeavesLostLogWithoutNewRecords(t *testing.T) {
+	t.Parallel()
+	c := startLossCluster(t, lostNode)
+	c.Kill(lostNode)
+	c.recover(lostNode)
+	inprocess.AwaitMetadata(t, c.Cluster)
+
+	recreated := c.node().Image().Partition("t", 0)
+	start := recreated.FirstOffset
+	conn := dialTxn(t, c.Address(int(recreated.Replicas[0].Node)))
+
+	// fetch returns the position after one request.
+	var sessionID int32
+	fetch := func(version int16, isolation int8, sessionEpoch int32, offset int64) int64 {
+		partition := kmsg.NewFetchRequestTopicPartition()
+		partition.FetchOffset = offset
+		partition.PartitionMaxBytes = 1 << 20
+		request := kmsg.NewPtrFetchRequest()
+		request.MinBytes = 1
+		request.MaxWaitMillis = 10
+		request.IsolationLevel = isolation
+		request.SessionID = sessionID
+		request.SessionEpoch = sessionEpoch
+		request.Topics = []kmsg.FetchRequestTopic{{Topic: "t", Partitions: []kmsg.FetchRequestTopicPartition{partition}}}
+
+		response := conn.roundTrip(request, version).(*kmsg.FetchResponse)
+		c.check(kerr.ErrorForCode(response.ErrorCode))
+		sessionID = response.SessionID
+		if len(response.Topics) == 0 {
+			return offset
+		}
+
+		result := response.Topics[0].Partitions[0]
+		c.check(kerr.ErrorForCode(result.ErrorCode))
+		if len(result.RecordBatches) == 0 {
+			return offset
+		}
+		return batch.Batch(result.RecordBatches).NextOffset()
+	}
+	c.eventually("the partition has a leader", func() error {
+		ends, err := c.admin.ListEndOffsets(c.ctx, "t")
+		return errors.Join(err, ends.Error())
+	})
+
+	// The steps run in order, because the last ones share a session.
+	const noSession, readCommitted = -1, 1
+	for _, step := range []struct {
+		name         string
+		version      int16
+		isolation    int8
+		sessionEpoch int32
+		offset, want int64
+	}{
+		{name: "read_uncommitted", version: 11, sessionEpoch: noSession, offset: 2, want: start},
+		{name: "read_committed", version: 12, isolation: readCommitted, sessionEpoch: noSession, want: start},
+		{name: "version of kafka-go", version: 10, sessionEpoch: noSession, offset: 2, want: 2},
+		{name: "new session at the end", version: 12, sessionEpoch: 0, offset: start, want: start},
+		{name: "unchanged session", version: 12, sessionEpoch: 1, offset: start, want: start},
+		{name: "seek within a session", version: 12, sessionEpoch: 2, offset: 2, want: start},
+		{name: "repeated seek", version: 12, sessionEpoch: 3, offset: 2, want: start},
+	} {
+		if got := fetch(step.version, step.isolation, step.sessionEpoch, step.offset); got != step.want {
+			t.Errorf("%s: got position %d, want %d", step.name, got, step.want)
+		}
+	}
+}
+
 // writeCommitMarker writes the version 2 commit marker of x to one partition.
 func (c *rawTxnClient) writeCommitMarker(x producerIdentity, topic string, partition int32) int16 {
 	m := kmsg.NewWriteTxnMarkersRequestMarker()
@@ -257,11 +366,14 @@ func TestLostPartitionRetainsTieredRecords(t *testing.T) {
 	}
 	c.wantValues(running, values...)
 	awaitUploads()
+	lagging, _ := c.keyOn(metadata.ConsumerOffsets, "lagging", 1)
+	c.commit(lagging, 10)
 
 	c.Kill(lostNode)
 	c.recover(lostNode)
 	c.write(producer, "new")
 	c.wantValues(running, "new")
+	c.wantCommitted(lagging, 10) // Its unread records survived.
 
 	awaitUploads()
 	c.wantValues(c.Client(kgo.ConsumeTopics("t"), kgo.FetchIsolationLevel(kgo.ReadCommitted())),

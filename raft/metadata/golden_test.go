@@ -105,7 +105,8 @@ func sampleCommands() map[string]Command {
 		"RemoveNode":     {RemoveNode: &RemoveNode{1}},
 		"UpdateFeatures": {UpdateFeatures: &UpdateFeatures{[]FeatureUpdate{{ClusterVersion, 2, true}}}},
 		"RecreatePartition": {RecreatePartition: &RecreatePartition{
-			RaftGroup: 300, Nodes: []NodeID{1}, FirstTerm: 2, FirstOffset: 3, InitialState: []byte{4},
+			RaftGroup: 300, Nodes: []NodeID{1}, FirstTerm: 2, FirstOffset: 3, InitialLogStart: 2,
+			InitialState: []byte{4},
 		}},
 		"RecordRecovery": {
 			RecordRecovery: &RecordRecovery{

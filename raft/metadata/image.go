@@ -189,6 +189,9 @@ type Partition struct {
 	// FirstOffset is the offset of the first record if the partition was recreated after it lost all
 	// replicas. It exceeds the offsets of the lost records.
 	FirstOffset int64 `json:"FirstOffset,omitempty"`
+	// InitialLogStart is the log start offset with which the partition was recreated. It is below
+	// FirstOffset if tiered records survived.
+	InitialLogStart int64 `json:"InitialLogStart,omitempty"`
 	// InitialState is the state machine snapshot with which the original members start, or nil for an
 	// empty log.
 	InitialState []byte `json:"InitialState,omitempty"`

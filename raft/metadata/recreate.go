@@ -18,9 +18,10 @@ type RecreatePartition struct {
 	Nodes []NodeID `json:"Nodes"`
 
 	// The remaining fields are copied to the Partition.
-	FirstTerm    uint64 `json:"FirstTerm"`
-	FirstOffset  int64  `json:"FirstOffset,omitempty"`
-	InitialState []byte `json:"InitialState,omitempty"`
+	FirstTerm       uint64 `json:"FirstTerm"`
+	FirstOffset     int64  `json:"FirstOffset,omitempty"`
+	InitialLogStart int64  `json:"InitialLogStart,omitempty"`
+	InitialState    []byte `json:"InitialState,omitempty"`
 }
 
 func (c *RecreatePartition) apply(i *Image, _ *Result) *protocol.Error {
@@ -55,6 +56,7 @@ func (c *RecreatePartition) apply(i *Image, _ *Result) *protocol.Error {
 		return err
 	}
 	p.FirstOffset = c.FirstOffset
+	p.InitialLogStart = c.InitialLogStart
 	p.InitialState = c.InitialState
 	i.replacePartition(old, p)
 

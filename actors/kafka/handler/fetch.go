@@ -479,6 +479,14 @@ func (f *fetchState) readPartition(
 	p.atEnd = result.bytes < result.maxBytes && offset == f.readableEnd(local.view)
 	p.records = f.readRecords(local.view, cached, offset, out, result)
 	result.addFetchSpan(local.view, local.partition, offset, p.records)
+
+	// Without a record to return, only an empty batch can move a consumer out of a lost log. Kafka
+	// Streams, for one, restores a store until its position reaches the end offset. The batch does
+	// not count toward MinBytes, so a client that ignores it still waits between its fetches.
+	isInLostLog := cached.request.FetchOffset < offset
+	if isInLostLog && p.atEnd && out.ErrorCode == 0 && f.request.Version >= minGapVersion {
+		p.records = protocol.RecordChunks{batch.Empty(offset-1, offset, local.view.Epoch)}
+	}
 	return p
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/protocol/coordination/group"
 	"github.com/troupe-mq/troupe/protocol/coordination/group/offsets"
+	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
 // Version notes
@@ -191,6 +192,7 @@ func fetchGroupOffsets(
 		return
 	}
 
+	image := c.Cluster.Image()
 	var failed []kmsg.OffsetFetchResponseGroupTopic // listed last, as in Kafka
 	for _, t := range want.Topics {
 		topic := kmsg.NewOffsetFetchResponseGroupTopic()
@@ -227,7 +229,7 @@ func fetchGroupOffsets(
 
 		for _, f := range coord.Fetch(want.Group, name, id, t.Partitions) {
 			f.Unstable = f.Unstable || restoring
-			topic.Partitions = append(topic.Partitions, offsetFetchEntry(f, requireStable))
+			topic.Partitions = append(topic.Partitions, offsetFetchEntry(image, f, requireStable))
 		}
 		out.Topics = append(out.Topics, topic)
 	}
@@ -261,6 +263,7 @@ func fetchAllOffsets(
 		return
 	}
 
+	image := c.Cluster.Image()
 	for _, f := range fetched {
 		if f.Offset < 0 && !f.Corrupt && !requireStable {
 			continue // The only offset belongs to an open transaction.
@@ -273,13 +276,15 @@ func fetchAllOffsets(
 			out.Topics = append(out.Topics, topic)
 		}
 		last := &out.Topics[len(out.Topics)-1]
-		last.Partitions = append(last.Partitions, offsetFetchEntry(f, requireStable))
+		last.Partitions = append(last.Partitions, offsetFetchEntry(image, f, requireStable))
 	}
 }
 
 // offsetFetchEntry builds the response entry for one partition. With requireStable, a pending
 // transactional offset results in UNSTABLE_OFFSET_COMMIT.
-func offsetFetchEntry(f offsets.FetchedOffset, requireStable bool) kmsg.OffsetFetchResponseGroupTopicPartition {
+func offsetFetchEntry(
+	image *metadata.Image, f offsets.FetchedOffset, requireStable bool,
+) kmsg.OffsetFetchResponseGroupTopicPartition {
 	if requireStable && f.Unstable {
 		// The client retries until the transaction ends.
 		return offsetFetchErrors([]int32{f.Partition}, kerr.UnstableOffsetCommit.Code)[0]
@@ -287,11 +292,23 @@ func offsetFetchEntry(f offsets.FetchedOffset, requireStable bool) kmsg.OffsetFe
 
 	part := kmsg.NewOffsetFetchResponseGroupTopicPartition()
 	part.Partition = f.Partition
-	part.Offset = f.Offset
-	part.LeaderEpoch = f.Epoch
+	part.Offset, part.LeaderEpoch = resumePosition(image.Partition(f.Topic, f.Partition), f)
 	part.Metadata = &f.Metadata
 	if f.Corrupt {
 		part.ErrorCode = kerr.UnknownServerError.Code
 	}
 	return part
+}
+
+// resumePosition returns the offset and leader epoch at which a group continues. p may be nil.
+//
+// An offset in the lost log of a recreated partition becomes the start of the new log. A fetch would
+// accept the old offset (see readOffset), but Sarama first compares it with the log start, and then
+// resets to the end. The stored offset is unchanged, because running members can commit it again.
+func resumePosition(p *metadata.Partition, f offsets.FetchedOffset) (offset int64, epoch int32) {
+	isLost := p != nil && p.IsRecreated() && f.Offset >= 0 && f.Offset < p.InitialLogStart
+	if isLost {
+		return p.InitialLogStart, -1
+	}
+	return f.Offset, f.Epoch
 }

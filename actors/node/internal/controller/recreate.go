@@ -179,6 +179,7 @@ func (r *Recreator) recreatePartition(ctx context.Context, lost *metadata.Partit
 			return err
 		}
 	}
+	c.InitialLogStart = log.Start
 	c.InitialState = log.Snapshot()
 
 	if err := metadata.CommandError(r.Placer.Place(ctx, supervisor.Request{RecreatePartition: &c})); err != nil {
