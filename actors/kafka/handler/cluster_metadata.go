@@ -83,8 +83,8 @@ func (c *Call) describedRaftGroups(request *kmsg.MetadataRequest) iter.Seq[stora
 	return func(yield func(storage.RaftGroupID) bool) {
 		image := c.Cluster.Image()
 		for _, want := range c.requestedMetadataTopics(image, request) {
-			t, missing := topicByNameOrID(image, metadataTopicName(want), want.TopicID, want.TopicID != [16]byte{})
-			if missing != nil || !c.isAllowed(authz.Describe, authz.Topic, t.Name) {
+			t := c.describableTopic(image, metadataTopicName(want), want.TopicID)
+			if t == nil {
 				continue
 			}
 

@@ -100,6 +100,16 @@ func (c *Call) TopicInImage(
 	return t, err
 }
 
+// describableTopic returns a topic that the client may describe, or nil. Unlike TopicInImage, it
+// writes no audit record, so it can precede the lookup for the response.
+func (c *Call) describableTopic(i *metadata.Image, name string, id metadata.TopicID) *metadata.Topic {
+	t, missing := topicByNameOrID(i, name, id, id != metadata.TopicID{})
+	if missing != nil || !c.isAllowed(authz.Describe, authz.Topic, t.Name) {
+		return nil
+	}
+	return t
+}
+
 // uncheckedTopic is like Topic, but does not check ACLs. See topicByName.
 func (c *Call) uncheckedTopic(name string, id metadata.TopicID, byID bool) (*metadata.Topic, *protocol.Error) {
 	return topicByNameOrID(c.Cluster.Image(), name, id, byID)
