@@ -66,6 +66,11 @@ type fetchState struct {
 	redirects []fetchRedirect // of the final response
 }
 
+// minFetchHintVersion is the first version that receives leader hints, as in Kafka. Version 12 can
+// name a leader but not its endpoint, and a kafka-python consumer stops if it is directed to a node
+// that its metadata does not list.
+const minFetchHintVersion = 16
+
 // fetchRedirect is a rejected partition whose response needs a leader hint.
 type fetchRedirect struct {
 	partition    *metadata.Partition
@@ -448,7 +453,7 @@ func (f *fetchState) readPartition(
 		result.respondNow = result.respondNow || out.PreferredReadReplica < 0 || local.view == nil
 		out.ErrorCode = err.Kafka.Code
 		isLeadershipError := err.Kafka == kerr.NotLeaderForPartition || err.Kafka == kerr.FencedLeaderEpoch
-		if isLeadershipError && f.request.Version >= 12 {
+		if isLeadershipError && f.request.Version >= minFetchHintVersion {
 			p.rejected = local.partition
 		}
 		return p
@@ -619,14 +624,14 @@ func (f *fetchState) addToResponse(result *fetchResult, p partitionFetchResult) 
 	result.response.AddPartition(index, p.response, p.records)
 }
 
-// addLeaderHint adds the current leader to a leadership error (version 12), and the leader's
-// endpoint to the response (version 16, KIP-951).
+// addLeaderHint adds the current leader to a leadership error, and the leader's endpoint to the
+// response (KIP-951).
 func (f *fetchState) addLeaderHint(redirect fetchRedirect, r *protocol.FetchResponse) {
 	h := f.call.currentLeader(redirect.partition)
 	out := &r.Topics[redirect.topic].Partitions[redirect.index]
 	out.CurrentLeader.LeaderID = int32(h.node)
 	out.CurrentLeader.LeaderEpoch = h.epoch
-	if f.request.Version < 16 || h.node < 0 {
+	if h.node < 0 {
 		return
 	}
 

@@ -103,21 +103,25 @@ func TestProduceWaitsForLeaderHint(t *testing.T) {
 
 func TestFetchWaitsForLeaderHint(t *testing.T) {
 	for name, test := range map[string]struct {
+		version    int16
 		maxWaitMS  int32
 		wantLeader int32
 	}{
-		"hint":    {maxWaitMS: 3_600_000, wantLeader: 3},
-		"no wait": {maxWaitMS: 0, wantLeader: -1},
+		"hint":                      {version: 16, maxWaitMS: 3_600_000, wantLeader: 3},
+		"no wait":                   {version: 16, maxWaitMS: 0, wantLeader: -1},
+		"version without endpoints": {version: 12, maxWaitMS: 3_600_000, wantLeader: -1},
 	} {
 		t.Run(name, func(t *testing.T) {
 			c := newElectingCluster(t)
 			maxBytes := func() int64 { return 1 << 20 }
 			sessions := newFetchSessions(func() int { return 1 }, maxBytes, time.Now, c.InFlight())
 			request := kmsg.NewPtrFetchRequest()
-			request.Version = 12
+			request.Version = test.version
 			request.ReplicaID = -1
 			request.MaxWaitMillis = test.maxWaitMS
-			request.Topics = []kmsg.FetchRequestTopic{{Topic: "t", Partitions: []kmsg.FetchRequestTopicPartition{{}}}}
+			request.Topics = []kmsg.FetchRequestTopic{
+				{Topic: "t", TopicID: c.Image().Topics["t"].ID, Partitions: []kmsg.FetchRequestTopicPartition{{}}},
+			}
 
 			response := callHandler[*kmsg.FetchResponse](t, c, sessions.fetch, request)
 
