@@ -97,6 +97,14 @@ tasks:
         go test -tags clients,root -count=1 -vet=off -parallel 2 -timeout 40m -v -run TestRecoveryMatrix
         ./e2e/clients {{.CLI_ARGS}}
 
+  e2e:continuity:
+    summary: Run six clients through restarts and topic changes (requires Java, Maven, Node.js and Python)
+    deps: [binary]
+    cmds:
+      - >-
+        go test -tags clients,root -count=1 -vet=off -parallel 2 -timeout 60m -v -run TestContinuity
+        ./e2e/clients {{.CLI_ARGS}}
+
   e2e:race:
     summary: Run the acceptance tests against nodes built with the race detector (requires a C compiler)
     env:

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -81,6 +82,23 @@ func startRecoveryDriver(t *testing.T, cmd *exec.Cmd, logFile string, clients []
 		partitions := strings.Trim(fmt.Sprint(c.partitions), "[]")
 		cmd.Args = append(cmd.Args, strings.Join([]string{c.name, c.role.action, partitions, c.rack}, ":"))
 	}
+
+	startDriver(t, cmd, logFile, func(name, result string) {
+		partition, err := strconv.Atoi(result)
+		if err != nil {
+			err = errors.New(result)
+		}
+		if c := byName[name]; c != nil {
+			c.report(int32(partition), err)
+		}
+	})
+}
+
+// startDriver runs a process with several clients until the test ends, and returns its input. It
+// calls report for each output line "name result". The test fails if the process fails.
+func startDriver(t *testing.T, cmd *exec.Cmd, logFile string, report func(name, result string)) io.Writer {
+	t.Helper()
+
 	log, logErr := os.Create(logFile)
 	in, inErr := cmd.StdinPipe()
 	out, outErr := cmd.StdoutPipe()
@@ -88,16 +106,11 @@ func startRecoveryDriver(t *testing.T, cmd *exec.Cmd, logFile string, clients []
 	if err := errors.Join(logErr, inErr, outErr, cmd.Start(), log.Close()); err != nil {
 		t.Fatal(err)
 	}
+
 	go func() {
 		for lines := bufio.NewScanner(out); lines.Scan(); {
 			name, result, _ := strings.Cut(lines.Text(), " ")
-			partition, err := strconv.Atoi(result)
-			if err != nil {
-				err = errors.New(result)
-			}
-			if c := byName[name]; c != nil {
-				c.report(int32(partition), err)
-			}
+			report(name, result)
 		}
 	}()
 	t.Cleanup(func() {
@@ -105,6 +118,7 @@ func startRecoveryDriver(t *testing.T, cmd *exec.Cmd, logFile string, clients []
 			t.Errorf("%s: %v; see %s", cmd.Path, err, logFile)
 		}
 	})
+	return in
 }
 
 // franzLogger returns the logger option of c. With -debug-producers, a producer logs to a file in dir.

@@ -14,12 +14,11 @@ import (
 	"testing"
 )
 
-var recoveryOnKafka = flag.Bool("kafka", false, "run TestRecoveryMatrix on a three-node Apache Kafka cluster")
+var recoveryOnKafka = flag.Bool("kafka", false, "run TestRecoveryMatrix and TestContinuity on Apache Kafka")
 
 const (
-	recoveryData   = "../../docs/bench/recovery.json"
-	recoveryPage   = "../../docs/bench/recovery.md"
-	recoveryMarker = "<!-- TestRecoveryMatrix generates the rest of this page. -->\n"
+	recoveryData = "../../docs/bench/recovery.json"
+	recoveryPage = "../../docs/bench/recovery.md"
 )
 
 // isRecoveryException reports whether a client may exceed its limit. This requires a node that
@@ -56,20 +55,15 @@ type recoveryColumn struct {
 	Gaps        map[string]recoveryGap `json:"gaps"`         // by row
 }
 
-// recoveryFilesMu guards recoveryData and recoveryPage.
+// recoveryFilesMu guards recoveryPage and the results from which its tables are generated.
 var recoveryFilesMu sync.Mutex
 
 // reportRecovery checks the results of one fault. With -update, it also publishes them.
 func reportRecovery(t *testing.T, system string, f recoveryFault, gaps map[string]recoveryGap) {
 	recoveryFilesMu.Lock()
 	defer recoveryFilesMu.Unlock()
-	var published map[string]map[string]recoveryColumn // by system and fault
-	data, dataErr := os.ReadFile(recoveryData)
-	page, pageErr := os.ReadFile(recoveryPage)
-	load, loadErr := os.ReadFile("/proc/loadavg")
-	if err := errors.Join(dataErr, pageErr, loadErr, json.Unmarshal(data, &published)); err != nil {
-		t.Fatal(err)
-	}
+
+	published := readPublished[recoveryColumn](t, recoveryData)
 	for _, row := range recoveryRows() {
 		gap := gaps[row.String()]
 		if gap.exceeds(row) && !*recoveryOnKafka && !isRecoveryException(f, row, gap, published["kafka"]) {
@@ -78,17 +72,58 @@ func reportRecovery(t *testing.T, system string, f recoveryFault, gaps map[strin
 			t.Logf("%s: %s s", row, gap)
 		}
 	}
-	if !*update {
-		return
+
+	if *update {
+		published[system][f.name] = recoveryColumn{loadAverage(t), gaps}
+		tables := recoveryTable("Troupe", published["troupe"]) + recoveryTable("Kafka", published["kafka"])
+		publish(t, recoveryData, published, "TestRecoveryMatrix", tables)
 	}
-	published[system][f.name] = recoveryColumn{strings.Fields(string(load))[0], gaps}
-	text, _, _ := strings.Cut(string(page), recoveryMarker)
-	text += recoveryMarker + recoveryTable("Troupe", published["troupe"]) + recoveryTable("Kafka", published["kafka"])
-	data, err := json.Marshal(published)
-	if err = errors.Join(err, os.WriteFile(recoveryData, append(data, '\n'), 0o644),
-		os.WriteFile(recoveryPage, []byte(text), 0o644)); err != nil {
+}
+
+// readPublished returns the results in dataFile, by system and column.
+func readPublished[Column any](t *testing.T, dataFile string) (published map[string]map[string]Column) {
+	t.Helper()
+
+	data, err := os.ReadFile(dataFile)
+	if err := errors.Join(err, json.Unmarshal(data, &published)); err != nil {
 		t.Fatal(err)
 	}
+	return published
+}
+
+// publish writes results to dataFile, and replaces the tables of a test in recoveryPage.
+func publish(t *testing.T, dataFile string, results any, test, tables string) {
+	t.Helper()
+
+	data, dataErr := json.Marshal(results)
+	page, pageErr := os.ReadFile(recoveryPage)
+	if err := errors.Join(dataErr, pageErr); err != nil {
+		t.Fatal(err)
+	}
+
+	start, end := "<!-- "+test+" generates the following tables. -->\n", "\n<!-- End of the generated tables. -->\n"
+	before, rest, _ := strings.Cut(string(page), start)
+	_, after, found := strings.Cut(rest, end)
+	if !found {
+		t.Fatalf("%s has no section between %q and %q", recoveryPage, start, end)
+	}
+
+	dataErr = os.WriteFile(dataFile, append(data, '\n'), 0o644)
+	pageErr = os.WriteFile(recoveryPage, []byte(before+start+tables+end+after), 0o644)
+	if err := errors.Join(dataErr, pageErr); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// loadAverage returns the machine's load average of the last minute.
+func loadAverage(t *testing.T) string {
+	t.Helper()
+
+	load, err := os.ReadFile("/proc/loadavg")
+	if err != nil {
+		t.Fatal(err)
+	}
+	return strings.Fields(string(load))[0]
 }
 
 // recoveryTable formats the measured faults of one system as a Markdown section.

@@ -113,10 +113,7 @@ func TestRecoveryMatrix(t *testing.T) {
 	java := newKafkaJVM(t, nil)
 	classes := java.compileProgram("java/Recovery.java")
 	python := installVirtualenv(t, "confluent-kafka-python", requirePython(t), confluentPackage)
-	var flavor cluster.Flavor = cluster.Troupe{}
-	if *recoveryOnKafka {
-		flavor = cluster.Kafka{Jars: filepath.Dir(java.jars), Stock: true}
-	}
+	flavor := measuredFlavor(java)
 	for _, f := range recoveryFaults {
 		t.Run(f.name, func(t *testing.T) {
 			r := &recoveryRun{t: t, lab: hosts.New(t, hosts.Options{Hosts: recoveryNodes, Disk: 4 << 30})}
@@ -131,6 +128,14 @@ func TestRecoveryMatrix(t *testing.T) {
 			reportRecovery(t, flavor.Name(), f, r.results())
 		})
 	}
+}
+
+// measuredFlavor returns the broker implementation that the flag -kafka selects.
+func measuredFlavor(java jvm) cluster.Flavor {
+	if *recoveryOnKafka {
+		return cluster.Kafka{Jars: filepath.Dir(java.jars), Stock: true}
+	}
+	return cluster.Troupe{}
 }
 
 // recoveryRun is the cluster and the clients for one fault.

@@ -31,6 +31,7 @@ func main() {
 		"consume":   func() error { return consume(config, brokers, args[0], args[1]) },
 		"transact":  func() error { return runTransactions(config, brokers, args[0], args[1], args[2]) },
 		"committed": func() error { return printCommitted(config, brokers, args[0], args[1]) },
+		"serve":     func() error { return serveCommands(brokers) },
 	}
 	if err := verbs[os.Args[1]](); err != nil {
 		fmt.Fprintln(os.Stderr, err)
@@ -107,25 +108,29 @@ func consume(config *sarama.Config, brokers []string, topic, group string) error
 
 	// Consume returns at each rebalance, and must be called again to rejoin.
 	for ctx.Err() == nil && err == nil {
-		err = member.Consume(ctx, []string{topic}, handler{})
+		err = member.Consume(ctx, []string{topic}, handler(printRecord))
 	}
 	return errors.Join(err, member.Close())
 }
 
-// handler prints and marks records. The session commits the marked offsets when it ends.
-type handler struct{}
+func printRecord(m *sarama.ConsumerMessage) {
+	fmt.Printf("%d\t%d\t%s\t%s\n", m.Partition, m.Offset, m.Key, m.Value)
+}
+
+// handler processes and marks records. The session commits the marked offsets when it ends.
+type handler func(*sarama.ConsumerMessage)
 
 func (handler) Setup(sarama.ConsumerGroupSession) error   { return nil }
 func (handler) Cleanup(sarama.ConsumerGroupSession) error { return nil }
 
-func (handler) ConsumeClaim(s sarama.ConsumerGroupSession, claim sarama.ConsumerGroupClaim) error {
+func (h handler) ConsumeClaim(s sarama.ConsumerGroupSession, claim sarama.ConsumerGroupClaim) error {
 	for {
 		select {
 		case m, ok := <-claim.Messages():
 			if !ok {
 				return nil
 			}
-			fmt.Printf("%d\t%d\t%s\t%s\n", m.Partition, m.Offset, m.Key, m.Value)
+			h(m)
 			s.MarkMessage(m, "")
 		case <-s.Context().Done():
 			return nil
