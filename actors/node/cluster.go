@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"iter"
 	"net/netip"
 	"slices"
 	"strings"
@@ -116,6 +117,14 @@ func (svc *services) rackOf(id metadata.NodeID) string {
 func (svc *services) AwaitLeaderships(ctx context.Context, ok func() bool) error {
 	return svc.leaders.WaitUntil(ctx, ok)
 }
+
+// RemoteLeaders implements handler.Topology.
+func (svc *services) RemoteLeaders(raftGroups iter.Seq[storage.RaftGroupID]) []metadata.NodeID {
+	return svc.leaders.RemoteLeaders(raftGroups)
+}
+
+// ConfirmAlive implements handler.Topology.
+func (svc *services) ConfirmAlive(nodes []metadata.NodeID) { svc.leaders.ConfirmAlive(nodes) }
 
 // IsElecting implements handler.Topology.
 func (svc *services) IsElecting(s storage.RaftGroupID) bool { return svc.leaders.IsElecting(s) }

@@ -2,6 +2,7 @@ package handler
 
 import (
 	"context"
+	"iter"
 	"time"
 
 	"github.com/troupe-mq/troupe/actors"
@@ -97,6 +98,10 @@ type Topology interface {
 	AwaitLeaderships(ctx context.Context, ok func() bool) error
 	// IsLagging reports whether the leader considers a local follower too slow to serve consumers.
 	IsLagging(follower *replica.View) bool
+	// RemoteLeaders returns the other live nodes that lead any of the Raft groups.
+	RemoteLeaders(raftGroups iter.Seq[storage.RaftGroupID]) []metadata.NodeID
+	// ConfirmAlive waits briefly until each node has responded or is known to be down.
+	ConfirmAlive(nodes []metadata.NodeID)
 	// IsElecting reports whether an election or leadership transfer of a partition is recent and can
 	// succeed.
 	IsElecting(s storage.RaftGroupID) bool

@@ -3,6 +3,7 @@ package handler
 import (
 	"context"
 	"fmt"
+	"iter"
 	"maps"
 	"slices"
 	"strings"
@@ -62,6 +63,8 @@ func (f *fakeCluster) Image() *metadata.Image {
 
 func (f *fakeCluster) Alive(n metadata.NodeID) bool                              { return !slices.Contains(f.down, n) }
 func (f *fakeCluster) Leadership(s storage.RaftGroupID) clusterinfo.LeaderAndISR { return f.leaders[s] }
+
+func (f *fakeCluster) RemoteLeaders(iter.Seq[storage.RaftGroupID]) []metadata.NodeID { return nil }
 
 func (f *fakeCluster) IsElecting(storage.RaftGroupID) bool { return false }
 

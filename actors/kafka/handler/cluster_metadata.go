@@ -68,12 +68,17 @@ func clusterMetadata(c *Call) {
 
 // respondWithMetadata builds and sends the response after any elections of the requested partitions.
 func (c *Call) respondWithMetadata(request *kmsg.MetadataRequest, rejected map[string]error) {
-	c.afterElections(c.describedRaftGroups(request), clusterinfo.MaxElectionWait, func() {
+	respond := func() {
 		r := buildMetadataResponse(c, request, rejected)
 		if slices.ContainsFunc(r.Topics, lacksLeader) {
 			c.disconnectIfUnhealthy()
 		}
 		c.Respond(r)
+	}
+
+	raftGroups := c.describedRaftGroups(request)
+	c.afterConfirmingLeaders(raftGroups, func() {
+		c.afterElections(raftGroups, clusterinfo.MaxElectionWait, respond)
 	})
 }
 

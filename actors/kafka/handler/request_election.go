@@ -33,6 +33,21 @@ func (c *Call) afterElections(raftGroups iter.Seq[storage.RaftGroupID], limit ti
 	})
 }
 
+// afterConfirmingLeaders calls then once this node would know if a leader of the Raft groups had
+// crashed before the request arrived. If no other node leads, then runs before the call returns.
+func (c *Call) afterConfirmingLeaders(raftGroups iter.Seq[storage.RaftGroupID], then func()) {
+	nodes := c.Cluster.RemoteLeaders(raftGroups)
+	if len(nodes) == 0 {
+		then()
+		return
+	}
+
+	c.Go(func() {
+		c.Cluster.ConfirmAlive(nodes)
+		then()
+	})
+}
+
 // lastElecting returns the electing Raft group with the highest ID. A node starts its elections in
 // ID order, so few scans follow a wait for that group. It visits every group, so that their time
 // limits run concurrently.

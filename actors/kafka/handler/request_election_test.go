@@ -2,6 +2,7 @@ package handler
 
 import (
 	"context"
+	"iter"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -58,6 +59,41 @@ func TestMetadataWaitsForElection(t *testing.T) {
 				t.Errorf("got leader %d, want 3", got)
 			}
 		})
+	}
+}
+
+// crashedLeaderCluster names node 2 as the leader, until a request finds that it has crashed.
+type crashedLeaderCluster struct {
+	*electingCluster
+	detected atomic.Bool
+}
+
+func (c *crashedLeaderCluster) RemoteLeaders(iter.Seq[storage.RaftGroupID]) []metadata.NodeID {
+	return []metadata.NodeID{2}
+}
+
+func (c *crashedLeaderCluster) ConfirmAlive([]metadata.NodeID) {
+	c.detected.Store(true)
+}
+
+func (c *crashedLeaderCluster) IsElecting(s storage.RaftGroupID) bool {
+	return c.detected.Load() && c.electingCluster.IsElecting(s)
+}
+
+func (c *crashedLeaderCluster) Leadership(s storage.RaftGroupID) clusterinfo.LeaderAndISR {
+	if !c.detected.Load() {
+		return clusterinfo.LeaderAndISR{Known: true, Node: 2, Epoch: 6}
+	}
+	return c.electingCluster.Leadership(s)
+}
+
+func TestMetadataDoesNotNameLeaderThatHasJustCrashed(t *testing.T) {
+	c := &crashedLeaderCluster{electingCluster: newElectingCluster(t)}
+
+	response := callHandler[*kmsg.MetadataResponse](t, c, clusterMetadata, &kmsg.MetadataRequest{Version: 12})
+
+	if got := response.Topics[0].Partitions[0].Leader; got != 3 {
+		t.Errorf("got leader %d, want 3", got)
 	}
 }
 

@@ -37,6 +37,7 @@ type Manager struct {
 	space     SpaceMonitor
 	cache     *leaderCache
 	elections electionTracker
+	pings     pingQueue
 	draining  atomic.Bool // set by Drain and never cleared
 	evacuated atomic.Bool
 
@@ -53,6 +54,7 @@ func New(nodeCtx *nodectx.Node, r Replicas, s SpaceMonitor) *Manager {
 func (mgr *Manager) RegisterRPCs(t *rpc.Registry) {
 	announceRPC.Handle(t, mgr.handleAnnounce)
 	transferRPC.Handle(t, mgr.handleTransfer)
+	pingRPC.Handle(t, func(metadata.NodeID, rpc.Empty) (rpc.Empty, error) { return rpc.Empty{}, nil })
 }
 
 // Updates returns a signal that fires when a leadership or the health state of a node changes.

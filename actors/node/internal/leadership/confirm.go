@@ -1,0 +1,133 @@
+package leadership
+
+import (
+	"context"
+	"iter"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/troupe-mq/troupe/actors/component/rpc"
+	"github.com/troupe-mq/troupe/raft/metadata"
+	"github.com/troupe-mq/troupe/storage"
+)
+
+// pingRPC only shows that the receiver is running.
+var pingRPC = rpc.Method[rpc.Empty, rpc.Empty]{Name: "ping"}
+
+const (
+	// maxConfirmationWait limits the delay that a silent or distant node causes. It exceeds the time
+	// between a client's and a peer's detection of a closed connection.
+	maxConfirmationWait = 100 * time.Millisecond
+	pingTimeout         = time.Second
+)
+
+// RemoteLeaders returns the other nodes that lead any of the Raft groups and are considered alive.
+func (mgr *Manager) RemoteLeaders(raftGroups iter.Seq[storage.RaftGroupID]) (nodes []metadata.NodeID) {
+	for s := range raftGroups {
+		latest, ok := mgr.cache.get(s)
+		isNew := ok && latest.node != mgr.nodeCtx.ID && !slices.Contains(nodes, latest.node)
+		if isNew && mgr.nodeCtx.Alive(latest.node) {
+			nodes = append(nodes, latest.node)
+		}
+	}
+	return nodes
+}
+
+// ConfirmAlive blocks until each node has responded to a ping that was sent after the call, or is
+// known to be down. It returns earlier if maxConfirmationWait passes or the node stops.
+//
+// A client can notice a crash a few milliseconds before this node does. Its Metadata request would
+// then return the dead leader, and use up the client's refresh (ADR 38).
+func (mgr *Manager) ConfirmAlive(nodes []metadata.NodeID) {
+	ctx, cancel := mgr.nodeCtx.Timeout(mgr.nodeCtx.Context, maxConfirmationWait)
+	defer cancel()
+
+	responses := make([]<-chan struct{}, len(nodes))
+	for i, node := range nodes {
+		responses[i] = mgr.requestPing(node)
+	}
+
+	for i, node := range nodes {
+		mgr.awaitResponseOrFailure(ctx, node, responses[i])
+	}
+}
+
+func (mgr *Manager) awaitResponseOrFailure(ctx context.Context, node metadata.NodeID, responded <-chan struct{}) {
+	for {
+		// Subscribe before the check, or a change in between would be missed.
+		changed := mgr.Updates().Changed()
+		if !mgr.nodeCtx.Alive(node) {
+			return
+		}
+
+		const onChange = 0
+		if mgr.nodeCtx.Wait(maxConfirmationWait, changed, responded, ctx.Done()) != onChange {
+			return
+		}
+	}
+}
+
+// requestPing returns a channel that is closed if the node responds to its next ping. A node has at
+// most one ping in flight, and the callers that arrive meanwhile share the following one.
+func (mgr *Manager) requestPing(node metadata.NodeID) <-chan struct{} {
+	responded, isFirst := mgr.pings.join(node)
+	if isFirst {
+		mgr.nodeCtx.StartTask(func() { mgr.sendPings(node) })
+	}
+	return responded
+}
+
+// sendPings pings a node until no caller waits.
+func (mgr *Manager) sendPings(node metadata.NodeID) {
+	for responded := mgr.pings.take(node); responded != nil; responded = mgr.pings.take(node) {
+		ctx, cancel := mgr.nodeCtx.Timeout(mgr.nodeCtx.Context, pingTimeout)
+		_, err := pingRPC.Call(ctx, mgr.nodeCtx.Transport, node, rpc.Empty{})
+		cancel()
+
+		// The RPC fails before the node counts as down, so the callers must continue to wait.
+		if err == nil {
+			close(responded)
+		}
+	}
+}
+
+// pingQueue holds the next ping of each node. The zero value is ready for use, and it is safe for
+// concurrent use.
+type pingQueue struct {
+	mu sync.Mutex
+	// next has a key for each node whose sendPings is running. The value is nil until a caller
+	// requests another ping.
+	next map[metadata.NodeID]chan struct{}
+}
+
+// join returns the next ping of a node. If isFirst is true, the caller must start sendPings.
+func (q *pingQueue) join(node metadata.NodeID) (responded chan struct{}, isFirst bool) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+
+	if q.next == nil {
+		q.next = make(map[metadata.NodeID]chan struct{})
+	}
+
+	responded, isRunning := q.next[node]
+	if responded == nil {
+		responded = make(chan struct{})
+		q.next[node] = responded
+	}
+	return responded, !isRunning
+}
+
+// take removes and returns the next ping of a node. If it returns nil, sendPings must end.
+func (q *pingQueue) take(node metadata.NodeID) chan struct{} {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+
+	responded := q.next[node]
+	if responded == nil {
+		delete(q.next, node)
+	} else {
+		q.next[node] = nil
+	}
+	return responded
+}
