@@ -20,7 +20,7 @@ func TestIsReplicaExpendableQueriesLeader(t *testing.T) {
 	local, leader := rpc.NewRegistry(nodeCtx), rpc.NewRegistry(nodeCtx)
 	leaders.RegisterRPCs(local)
 	// Node 1 leads Raft groups 3 and 4 in epoch 1.
-	local.Dispatch(1, "announce-leaders", []byte{3, 1, 1, 0, 0, 4, 1, 2, 0, 0}, func([]byte, error) {})
+	local.Dispatch(1, "announce-leaders", []byte{3, 1, 1, 0, 0, 0, 4, 1, 2, 0, 0, 0}, func([]byte, error) {})
 	calls := 0
 	expendableRPC.Handle(leader, func(from, node metadata.NodeID) ([]storage.RaftGroupID, error) {
 		calls++
