@@ -292,7 +292,8 @@ func offsetFetchEntry(
 
 	part := kmsg.NewOffsetFetchResponseGroupTopicPartition()
 	part.Partition = f.Partition
-	part.Offset, part.LeaderEpoch = resumePosition(image.Partition(f.Topic, f.Partition), f)
+	p, _ := partitionByName(image, f.Topic, f.Partition) // The caller has authorized the topic.
+	part.Offset, part.LeaderEpoch = resumePosition(p, f)
 	part.Metadata = &f.Metadata
 	if f.Corrupt {
 		part.ErrorCode = kerr.UnknownServerError.Code
