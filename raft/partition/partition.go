@@ -25,6 +25,8 @@ type Partition struct {
 	staged   *stagedState              // nil unless leading
 	expired  map[int64]expiredProducer // producers expired since the last restore
 	rejected []RejectedBatch           // one per producer, oldest first
+
+	rejectedEvictions int // see evictRejected
 }
 
 // Limits bound a partition's entries. Zero fields take the default.

@@ -22,7 +22,7 @@ type RejectedBatch struct {
 }
 
 // maxRejectedBatches bounds the tracked rejections, because clients choose arbitrary producer IDs.
-// The oldest is evicted first.
+// See evictRejected.
 const maxRejectedBatches = 128
 
 // NewRejectedBatch describes the first batch of a request. ok is false if it has no producer ID or
@@ -61,9 +61,25 @@ func (p *Partition) ExpectRetry(t RejectedBatch) {
 	}
 
 	if len(p.rejected) >= maxRejectedBatches {
-		p.rejected = slices.Delete(p.rejected, 0, 1)
+		p.evictRejected()
 	}
 	p.rejected = append(p.rejected, t)
+}
+
+// evictRejected removes one rejection, normally the oldest.
+//
+// An empty log accepts no continued sequence until some producer's retry finds its rejection. Among
+// thousands of producers, the oldest would always be evicted before that. The newest is therefore
+// evicted instead, with rare exceptions that flush out the producers that never retry.
+func (p *Partition) evictRejected() {
+	p.rejectedEvictions++
+
+	at := 0
+	leadsEmptyLog := p.staged != nil && p.staged.next == 0
+	if leadsEmptyLog && p.rejectedEvictions%maxRejectedBatches != 0 {
+		at = len(p.rejected) - 1
+	}
+	p.rejected = slices.Delete(p.rejected, at, at+1)
 }
 
 func (p *Partition) findRejected(id int64) int {

@@ -198,3 +198,29 @@ func TestEmptyLogRejectionOutlastsFirstRecord(t *testing.T) {
 	}
 	s.stage(batchSpec{producer: 8, seq: 5})
 }
+
+// All producers of a recreated topic retry in rotation, after others that never return.
+func TestEmptyLogAcceptsMoreProducersThanItTracks(t *testing.T) {
+	const producers = 2000
+	s := newSingleReplica(t, Limits{})
+	send := func(producer int64) (accepted bool) {
+		_, err := s.p.Stage(batchSpec{producer: producer, seq: 5}.batch(), StageOptions{AppendTime: -1})
+		return err == nil
+	}
+	for vanished := range int64(maxRejectedBatches) {
+		send(producers + vanished)
+	}
+
+	accepted := 0
+	for range 2 {
+		for producer := range int64(producers) {
+			if send(producer) {
+				accepted++
+			}
+		}
+	}
+
+	if accepted == 0 {
+		t.Error("no producer's retry was accepted")
+	}
+}
