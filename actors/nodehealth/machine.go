@@ -332,6 +332,7 @@ func (m *Machine) View() *View {
 		Starved:    m.isStarved(),
 		UpFor:      m.now.duration(),
 	}
+	local.OnlyRejectsClients = f == faultRejection || f == faultClosed
 	if m.disk.active {
 		local.SlowDiskLatency = m.input.DiskLatency
 	}

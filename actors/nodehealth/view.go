@@ -38,6 +38,9 @@ type Status struct {
 	// RejectsAllClients is true if the node is a peer that is impaired because none of its listeners
 	// serves clients.
 	RejectsAllClients bool
+	// OnlyRejectsClients is true if the node is the local node, and is impaired for no other reason
+	// than that it rejects clients.
+	OnlyRejectsClients bool
 	// Overloaded is true if the node has recently been short of CPU time.
 	Overloaded bool
 	// Starved is true if the node's timers are persistently late, as under a CPU limit. A node that is
@@ -58,12 +61,6 @@ func (s Status) Alive() bool { return s.State != Down }
 
 // Serving reports whether clients should be directed to the node.
 func (s Status) Serving() bool { return s.State == Healthy }
-
-// OnlyRejectsClients reports whether the node is impaired for no other reason than that it rejects
-// clients.
-func (s Status) OnlyRejectsClients() bool {
-	return s.Cause == faultRejection.cause() || s.Cause == faultClosed.cause()
-}
 
 // CanLead reports whether the node may hold leaderships. An isolated node may, because it reaches no
 // better node, and Raft deposes the leaders that lack a quorum.

@@ -45,10 +45,7 @@ func explainUploads(status adminapi.ClusterStatus) *explain.Explanation {
 
 	failing := 0
 	for _, p := range status.Problems {
-		switch clusterhealth.Kind(p.Kind) {
-		case clusterhealth.UploadStalled, clusterhealth.BackupFailing, clusterhealth.RemoteReadFailing,
-			clusterhealth.OwnershipPending,
-			clusterhealth.BackupPartial:
+		if clusterhealth.Kind(p.Kind).ConcernsObjectStore() {
 			failing++
 			e.Summary = fmt.Sprintf("is stalled (failing operations: %d)", failing)
 		}
@@ -59,13 +56,13 @@ func explainUploads(status adminapi.ClusterStatus) *explain.Explanation {
 		case diagnosis.OpenTransaction, diagnosis.HangingTransaction:
 			f.Evidence = append(f.Evidence, "in a tiered topic, uploads stop at the first open transaction")
 			e.Causes = append(e.Causes, f)
-		case diagnosis.Code(clusterhealth.UploadStalled), diagnosis.Code(clusterhealth.BackupFailing),
-			diagnosis.Code(clusterhealth.BackupPartial),
-			diagnosis.Code(clusterhealth.RemoteReadFailing), diagnosis.Code(clusterhealth.NodeUnresponsive),
-			diagnosis.NoLeader,
-			diagnosis.PartitionOffline, diagnosis.QuorumLost, diagnosis.QuorumUnreachable,
-			diagnosis.Code(clusterhealth.OwnershipPending):
+		case diagnosis.NoLeader, diagnosis.PartitionOffline, diagnosis.QuorumLost, diagnosis.QuorumUnreachable,
+			diagnosis.Code(clusterhealth.NodeUnresponsive):
 			e.Causes = append(e.Causes, f)
+		default:
+			if clusterhealth.Kind(f.Code).ConcernsObjectStore() {
+				e.Causes = append(e.Causes, f)
+			}
 		}
 	}
 	return e

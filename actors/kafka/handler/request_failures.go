@@ -115,19 +115,21 @@ func (t *failureTracker) record(now time.Time, key failureKey, offset int64, err
 
 // poll returns the persistent streaks. It first deletes those that have timed out or for which
 // isResolved returns true.
-func (t *failureTracker) poll(now time.Time, isResolved func(key failureKey, offset int64) bool) []clusterhealth.Stall {
+func (t *failureTracker) poll(
+	now time.Time, isResolved func(key failureKey, offset int64) bool,
+) []clusterhealth.Condition {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 
-	var failing []clusterhealth.Stall
+	var failing []clusterhealth.Condition
 	for _, key := range slices.SortedFunc(maps.Keys(t.streaks), failureKey.compare) {
 		switch streak := t.streaks[key]; {
 		case now.Sub(streak.last) > key.maxGap(), isResolved(key, streak.offset):
 			delete(t.streaks, key)
 		case streak.isPersistent():
-			failing = append(failing, clusterhealth.Stall{
+			failing = append(failing, clusterhealth.Condition{
 				RaftGroup: key.raftGroup,
-				Phase:     clusterhealth.FailingRequests,
+				Kind:      clusterhealth.PartitionErrors,
 				Detail:    fmt.Sprintf("%s requests fail at offset %d: %v", key.api.Name(), streak.offset, streak.cause),
 			})
 		}
@@ -138,7 +140,7 @@ func (t *failureTracker) poll(now time.Time, isResolved func(key failureKey, off
 // PollFailingPartitions returns the partitions whose requests persistently fail with server errors.
 // It discards the errors of the partitions in explained, so that they do not outlast their cause.
 // The caller must call it periodically.
-func (t *Table) PollFailingPartitions(explained map[storage.RaftGroupID]bool) []clusterhealth.Stall {
+func (t *Table) PollFailingPartitions(explained map[storage.RaftGroupID]bool) []clusterhealth.Condition {
 	return t.failures.poll(t.cluster.Runtime().Now(), func(key failureKey, offset int64) bool {
 		ref := t.cluster.Replica(key.raftGroup)
 		if ref == nil || explained[key.raftGroup] {

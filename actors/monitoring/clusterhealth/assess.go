@@ -119,7 +119,7 @@ type Partitions struct {
 	Readers         int
 }
 
-// Problem is one finding of a health assessment.
+// Problem is an abnormal condition of the cluster, a node or a partition.
 type Problem struct {
 	Kind Kind
 	Node metadata.NodeID // -1 if not specific to a node
@@ -130,6 +130,13 @@ type Problem struct {
 	Reason    string
 	// CausedBy lists the faulty nodes that cause this problem of a partition.
 	CausedBy []metadata.NodeID
+
+	// The reporting node's classification, which applies if this release does not know the kind.
+	reportedSeverity Severity
+	reportedHarmless bool
+
+	code      diagnosis.Code // replaces the code of the kind
+	suspected bool           // see suspectStarvedNodes
 }
 
 // Assess evaluates the snapshot and returns the cluster health, with problems in the order of
@@ -183,7 +190,7 @@ func (snap Snapshot) Assess() Cluster {
 	c.Problems = append(c.Problems, assessPlacement(snap.Image)...)
 
 	slices.SortStableFunc(c.Problems, func(a, b Problem) int {
-		return cmp.Compare(a.Kind.rank(), b.Kind.rank())
+		return cmp.Compare(a.Kind.position(), b.Kind.position())
 	})
 	c.dropUnconfirmedStarvation()
 
@@ -209,7 +216,7 @@ func (snap Snapshot) recoveringNodes(c *Cluster) (all []backlog.Recovery) {
 // reassess to confirm.
 func (c *Cluster) HasOnlyTransientProblems() bool {
 	return !c.Healthy && !slices.ContainsFunc(c.Problems, func(x Problem) bool {
-		return !x.Harmless() && !slices.Contains(transientKinds, x.Kind)
+		return !x.Harmless() && !x.Kind.info().transient
 	})
 }
 
@@ -452,10 +459,10 @@ func (snap Snapshot) leaderWithQuorum(part *metadata.Partition) Leader {
 	if hasMajorityInSync || snap.mayBeRecovered(part, l) {
 		return l
 	}
-	if hasQuorum := snap.describeLostQuorum(part, snap.votersUp(part)) == ""; hasQuorum {
-		return l
+	if _, lacksQuorum := snap.votersWithoutQuorum(part, snap.votersUp(part)); lacksQuorum {
+		return Leader{}
 	}
-	return Leader{}
+	return l
 }
 
 // mayBeRecovered reports whether a forced recovery may have removed a lost majority from the Raft
@@ -476,8 +483,8 @@ func (snap Snapshot) mayBeRecovered(part *metadata.Partition, l Leader) bool {
 
 // describeLeaderless returns the reason why a partition has no leader.
 func (snap Snapshot) describeLeaderless(part *metadata.Partition, up []metadata.NodeID) string {
-	if reason := snap.describeLostQuorum(part, up); reason != "" {
-		return reason
+	if voters, lacksQuorum := snap.votersWithoutQuorum(part, up); lacksQuorum {
+		return snap.describeLostQuorum(part, voters, up)
 	}
 	if awaited := snap.awaitedNodes(part); awaited != nil {
 		return "its new leader waits for the catch-up of " + snap.formatNodes(awaited)
@@ -485,28 +492,37 @@ func (snap Snapshot) describeLeaderless(part *metadata.Partition, up []metadata.
 	return "quorum is available; election in progress"
 }
 
-// describeLostQuorum returns the reason why a partition has no quorum, or "" if it has one.
-func (snap Snapshot) describeLostQuorum(part *metadata.Partition, up []metadata.NodeID) string {
+// votersWithoutQuorum returns the first voter set of a partition in which no majority can vote.
+func (snap Snapshot) votersWithoutQuorum(
+	part *metadata.Partition, up []metadata.NodeID,
+) (voters []metadata.NodeID, found bool) {
 	for _, voters := range snap.voterSets(part) {
-		reachable := intersect(voters, up)
-		need := len(voters)/2 + 1
-		if len(reachable) < need {
-			missing := without(voters, reachable)
-			reason := fmt.Sprintf("no quorum: %d voters, %d up, %d required: %s",
-				len(voters), len(reachable), need, snap.formatNodes(missing))
-			areAllLost := !slices.ContainsFunc(missing, func(n metadata.NodeID) bool { return n != lostVoter })
-			if areAllLost {
-				reason += `; to continue without it, run: troupe cluster recover --lost ""`
-			}
-			return reason
-		}
-
 		// A quarantined replica does not vote, although its node is up.
-		if n := snap.countQuarantined(part, reachable); len(reachable)-n < need {
-			return fmt.Sprintf("no quorum: %d of %d voters are quarantined", n, len(voters))
+		reachable := intersect(voters, up)
+		if len(reachable)-snap.countQuarantined(part, reachable) <= len(voters)/2 {
+			return voters, true
 		}
 	}
-	return ""
+	return nil, false
+}
+
+// describeLostQuorum describes a result of votersWithoutQuorum.
+func (snap Snapshot) describeLostQuorum(part *metadata.Partition, voters, up []metadata.NodeID) string {
+	reachable := intersect(voters, up)
+	need := len(voters)/2 + 1
+	if len(reachable) >= need {
+		quarantined := snap.countQuarantined(part, reachable)
+		return fmt.Sprintf("no quorum: %d of %d voters are quarantined", quarantined, len(voters))
+	}
+
+	missing := without(voters, reachable)
+	reason := fmt.Sprintf("no quorum: %d voters, %d up, %d required: %s",
+		len(voters), len(reachable), need, snap.formatNodes(missing))
+	areAllLost := !slices.ContainsFunc(missing, func(n metadata.NodeID) bool { return n != lostVoter })
+	if areAllLost {
+		reason += `; to continue without it, run: troupe cluster recover --lost ""`
+	}
+	return reason
 }
 
 // countQuarantined returns the number of nodes that report a quarantined replica of the partition.
@@ -603,6 +619,8 @@ func (snap Snapshot) assessReport(r Report, c *Cluster) {
 		}
 		if blocker.RaftGroup != 0 {
 			problem.Partition = name(blocker.RaftGroup)
+		} else {
+			problem.code = diagnosis.Rebalancing
 		}
 		c.Problems = append(c.Problems, problem)
 	}
@@ -616,26 +634,27 @@ func (snap Snapshot) assessReport(r Report, c *Cluster) {
 				Partition: name(txn.RaftGroup),
 				MS:        txn.MS,
 				Reason:    txn.hangingReason() + snap.formatBlockedGroups(txn.RaftGroup),
+				code:      diagnosis.HangingTransaction,
 			})
 		}
 	}
 
-	for _, stall := range r.Stalls {
+	for _, condition := range r.Conditions {
 		problem := Problem{
-			Kind: Waiting, Node: r.Node, Replica: stall.Replica, MS: stall.MS, Reason: string(stall.Phase),
+			Kind: condition.Kind, Node: r.Node, Replica: condition.Replica, MS: condition.MS, Reason: condition.reason(),
+			reportedSeverity: condition.Severity, reportedHarmless: condition.Harmless,
 		}
-		if stall.RaftGroup != 0 {
-			problem.Partition = name(stall.RaftGroup)
-		}
-		if stall.Detail != "" {
-			problem.Reason += ": " + stall.Detail
-		}
-		if kind, ok := kindsByPhase[stall.Phase]; ok {
-			problem.Kind = kind
-			problem.Reason = stall.Detail
-		} else if slices.Contains(backgroundPhases, stall.Phase) {
-			problem.Kind = WorkSuspended
+		if condition.RaftGroup != 0 {
+			problem.Partition = name(condition.RaftGroup)
 		}
 		c.Problems = append(c.Problems, problem)
 	}
+}
+
+// reason joins the phase and the detail, either of which can be empty.
+func (c Condition) reason() string {
+	if c.Phase == "" || c.Detail == "" {
+		return string(c.Phase) + c.Detail
+	}
+	return string(c.Phase) + ": " + c.Detail
 }

@@ -11,12 +11,9 @@ import (
 // maxListedGroups is the maximum number of blocked groups listed per transaction.
 const maxListedGroups = 10
 
-// hangingReasonPrefix distinguishes hanging transactions from other ConsumersBlocked problems.
-const hangingReasonPrefix = "producer "
-
 // hangingReason describes a transaction that is unknown to all coordinators, including the remedy.
 func (t OverdueTxn) hangingReason() string {
-	return hangingReasonPrefix + fmt.Sprintf("%d, epoch %d, has a hanging transaction at offset %d that is unknown "+
+	return fmt.Sprintf("producer %d, epoch %d, has a hanging transaction at offset %d that is unknown "+
 		"to all coordinators: read_committed consumers are blocked until you abort it with `troupe txn "+
 		"hanging TOPIC --abort`", t.Producer, t.Epoch, t.Offset)
 }

@@ -19,10 +19,10 @@ func (c Cause) Harmless() bool {
 
 // Severity returns the severity of the root problem, or Critical if any effect is critical.
 func (c Cause) Severity() Severity {
-	if slices.ContainsFunc(c.Effects, func(p Problem) bool { return p.Kind.Severity() == Critical }) {
+	if slices.ContainsFunc(c.Effects, func(p Problem) bool { return p.Severity() == Critical }) {
 		return Critical
 	}
-	return c.Kind.Severity()
+	return c.Problem.Severity()
 }
 
 // Causes groups the problems by root cause, preserving their order.
@@ -76,7 +76,8 @@ func (c *Cluster) RootCauseIndexes() []int {
 		}
 	}
 
-	// A direct cause can itself be an effect. Chains end, because a fault's cause precedes it.
+	// A direct cause can itself be an effect. Chains end, because a symptom's cause has a lower
+	// symptom rank, or the same rank and a lower index.
 	for i := range causeOf {
 		for causeOf[causeOf[i]] != causeOf[i] {
 			causeOf[i] = causeOf[causeOf[i]]
@@ -85,17 +86,8 @@ func (c *Cluster) RootCauseIndexes() []int {
 	return causeOf
 }
 
-// Harmless reports whether the problem is informational and leaves the cluster healthy.
-func (p Problem) Harmless() bool { return p.Kind.info().harmless }
-
-// symptomKinds lists the problems of a node that another fault of that node can explain. Each is
-// explained by the kinds that precede it, and by all faults that are not listed.
-var symptomKinds = []Kind{
-	SlowDisk, CPUStarved, NodeImpaired, NodeFenced, NodeUnresponsive, Waiting, PartitionErrors, Lagging,
-}
-
-// symptomRank returns the position of k in symptomKinds, or -1 if no other problem explains k.
-func (k Kind) symptomRank() int { return slices.Index(symptomKinds, k) }
+// isSymptom reports whether another fault of the same node can explain the kind.
+func (k Kind) isSymptom() bool { return k.info().symptomRank > 0 }
 
 // isStalledElection reports whether p is a replica that waits for a leader.
 func (p Problem) isStalledElection() bool {
@@ -105,16 +97,10 @@ func (p Problem) isStalledElection() bool {
 // isFault reports whether p can explain the symptoms of its node or, if p names a partition, of
 // that replica.
 func (p Problem) isFault() bool {
-	if p.Node < 0 || p.isStalledElection() {
+	if p.Node < 0 || p.isStalledElection() || p.Kind.info().sparesReplicas {
 		return false
 	}
-	if p.Kind == SchemaWorkOverdue { // has its own workers, so it does not affect replicas
-		return false
-	}
-	if p.Kind == DuplicateAddress { // affects only clients
-		return false
-	}
-	return !p.Harmless() || p.Kind.symptomRank() >= 0
+	return !p.Harmless() || p.Kind.isSymptom()
 }
 
 // faultLocation identifies a replica, or a whole node if partition is empty.
@@ -159,7 +145,7 @@ func (f faultIndex) moreFundamental(a, b int) int {
 		return max(a, b)
 	}
 
-	rankA, rankB := f.problems[a].Kind.symptomRank(), f.problems[b].Kind.symptomRank()
+	rankA, rankB := f.problems[a].Kind.info().symptomRank, f.problems[b].Kind.info().symptomRank
 	switch {
 	case rankA < rankB:
 		return a
@@ -177,7 +163,7 @@ func (f faultIndex) directCause(i int) int {
 		cause = f.moreFundamental(cause, f.ofReplica(node, x.Partition))
 	}
 
-	if x.Kind.symptomRank() >= 0 {
+	if x.Kind.isSymptom() {
 		cause = f.moreFundamental(cause, f.ofReplica(x.Node, x.Partition))
 	}
 
@@ -222,16 +208,15 @@ func (snap Snapshot) nodesPreventingElection(part *metadata.Partition, up []meta
 	return snap.faults.faultyNodes(slices.Compact(voters), part)
 }
 
-// starvationReason describes a CPUStarved problem that only the node's heartbeats reveal.
-const starvationReason = "its timers are persistently late"
-
 // suspectStarvedNodes returns a CPUStarved problem for each starved node, unless the node has
 // reported the cause of its slow writes itself.
 func (snap Snapshot) suspectStarvedNodes(c *Cluster) (suspected []Problem) {
+	isSlowWrite := func(x Condition) bool { return x.Kind == SlowDisk || x.Kind == CPUStarved }
 	for _, n := range c.Nodes {
-		isSlowWrite := func(s Stall) bool { return s.Phase == WaitingForDisk || s.Phase == WaitingForCPU }
-		if snap.Starved[n.ID] && !slices.ContainsFunc(snap.Reports[n.ID].Stalls, isSlowWrite) {
-			suspected = append(suspected, Problem{Kind: CPUStarved, Node: n.ID, Reason: starvationReason})
+		if snap.Starved[n.ID] && !slices.ContainsFunc(snap.Reports[n.ID].Conditions, isSlowWrite) {
+			suspected = append(suspected, Problem{
+				Kind: CPUStarved, Node: n.ID, Reason: "its timers are persistently late", suspected: true,
+			})
 		}
 	}
 	return suspected
@@ -240,18 +225,18 @@ func (snap Snapshot) suspectStarvedNodes(c *Cluster) (suspected []Problem) {
 // dropUnconfirmedStarvation removes the suspected CPUStarved problems that explain no symptom,
 // because a node may use all of its CPU time.
 func (c *Cluster) dropUnconfirmedStarvation() {
-	isSuspected := func(p Problem) bool { return p.Kind == CPUStarved && p.Reason == starvationReason }
+	isSuspected := func(p Problem) bool { return p.suspected }
 	if !slices.ContainsFunc(c.Problems, isSuspected) {
 		return
 	}
 
 	confirmed := map[metadata.NodeID]bool{}
 	for _, cause := range c.Causes() {
-		if isSuspected(cause.Problem) && len(cause.Effects) > 0 {
+		if cause.suspected && len(cause.Effects) > 0 {
 			confirmed[cause.Node] = true
 		}
 	}
-	c.Problems = slices.DeleteFunc(c.Problems, func(p Problem) bool { return isSuspected(p) && !confirmed[p.Node] })
+	c.Problems = slices.DeleteFunc(c.Problems, func(p Problem) bool { return p.suspected && !confirmed[p.Node] })
 }
 
 // IsReassigning reports whether any partition or the metadata Raft group is changing its replicas.

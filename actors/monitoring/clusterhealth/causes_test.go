@@ -90,24 +90,25 @@ func (c *testCluster) checkSingleCause(t *testing.T, want Kind) Cause {
 }
 
 func TestCausesAttributesSymptomsToAnyFaultOfNode(t *testing.T) {
-	for want, phases := range map[Kind][]Phase{
-		DiskLow:          {Impaired, Fenced, OutOfSpace},
-		RejectingClients: {RejectingConns},
-		NodeImpaired:     {Syncing, Fenced, Impaired},
-		NodeFenced:       {Fenced},
-		Waiting:          {Syncing},
+	for want, reported := range map[Kind][]Kind{
+		DiskLow:          {NodeImpaired, NodeFenced, DiskLow},
+		RejectingClients: {RejectingClients},
+		NodeImpaired:     {Waiting, NodeFenced, NodeImpaired},
+		NodeFenced:       {NodeFenced},
+		Waiting:          {Waiting},
 		Lagging:          nil,
-		SlowDisk:         {Syncing, Impaired, WaitingForDisk},
-		CPUStarved:       {Syncing, Impaired, WaitingForCPU},
+		SlowDisk:         {Waiting, NodeImpaired, SlowDisk},
+		CPUStarved:       {Waiting, NodeImpaired, CPUStarved},
 	} {
 		t.Run(string(want), func(t *testing.T) {
 			s := newTestCluster(t)
 			s.fallBehind()
 			report := Report{Node: 2}
-			for _, phase := range phases {
-				report.Stalls = append(report.Stalls, Stall{Phase: phase, Detail: "detail"})
+			for _, kind := range reported {
+				report.AddConditions(Condition{Kind: kind, Detail: "detail"})
 			}
-			report.Stalls = append(report.Stalls, Stall{RaftGroup: s.Image.Partition("t", 0).RaftGroup, Phase: Electing})
+			raftGroup := s.Image.Partition("t", 0).RaftGroup
+			report.AddConditions(Condition{RaftGroup: raftGroup, Kind: Waiting, Phase: Electing})
 			s.Reports[2] = report
 
 			s.checkSingleCause(t, want)
@@ -132,27 +133,27 @@ func TestCausesAttributesElectionToFaultyVoter(t *testing.T) {
 	s := newTestCluster(t)
 	raftGroup := s.Image.Partition("t", 0).RaftGroup
 	s.leaders[raftGroup] = Leader{}
-	s.Reports[1] = Report{Node: 1, Stalls: []Stall{{RaftGroup: raftGroup, Phase: Electing}}}
+	s.Reports[1] = Report{Node: 1, Conditions: []Condition{{RaftGroup: raftGroup, Kind: Waiting, Phase: Electing}}}
 	checkLines(t, formatCounts(s.countCauses()), "leaderless -1 critical: 1")
 
-	s.Reports[2] = Report{Node: 2, Stalls: []Stall{{Phase: Impaired}}}
+	s.Reports[2] = Report{Node: 2, Conditions: []Condition{{Kind: NodeImpaired}}}
 	checkLines(t, formatCounts(s.countCauses()), "node-impaired 2 critical: 1")
 }
 
 func TestCausesKeepsCorruptLogSeparate(t *testing.T) {
 	s := newTestCluster(t)
-	corrupt := Stall{RaftGroup: s.Image.Partition("t", 2).RaftGroup, Phase: CorruptLog}
-	s.Reports[3] = Report{Node: 3, Stalls: []Stall{corrupt, {Phase: Impaired}}}
+	corrupt := Condition{RaftGroup: s.Image.Partition("t", 2).RaftGroup, Kind: LogCorrupt}
+	s.Reports[3] = Report{Node: 3, Conditions: []Condition{corrupt, {Kind: NodeImpaired}}}
 	checkLines(t, formatCounts(s.countCauses()), "corrupt-log 3 critical: 1", "node-impaired 3 warning: 1")
 }
 
 func TestCausesAttributesFailingRequestsToFaultOfNode(t *testing.T) {
 	s := newTestCluster(t)
-	failing := Stall{RaftGroup: s.Image.Partition("t", 0).RaftGroup, Phase: FailingRequests}
-	s.Reports[2] = Report{Node: 2, Stalls: []Stall{failing}}
+	failing := Condition{RaftGroup: s.Image.Partition("t", 0).RaftGroup, Kind: PartitionErrors}
+	s.Reports[2] = Report{Node: 2, Conditions: []Condition{failing}}
 	s.checkSingleCause(t, PartitionErrors)
 
-	s.Reports[2] = Report{Node: 2, Stalls: []Stall{failing, {Phase: Impaired}}}
+	s.Reports[2] = Report{Node: 2, Conditions: []Condition{failing, {Kind: NodeImpaired}}}
 	s.checkSingleCause(t, NodeImpaired)
 }
 
@@ -169,14 +170,14 @@ func TestStarvationIsReportedOnlyInPlaceOfSymptoms(t *testing.T) {
 	delete(s.Reports, 2)
 	s.checkSingleCause(t, CPUStarved)
 
-	s.Reports[2] = Report{Node: 2, Stalls: []Stall{{Phase: WaitingForDisk}}}
+	s.Reports[2] = Report{Node: 2, Conditions: []Condition{{Kind: SlowDisk}}}
 	s.checkSingleCause(t, SlowDisk)
 }
 
 func TestSlowWritesAloneAreHealthy(t *testing.T) {
-	for phase, kind := range map[Phase]Kind{WaitingForDisk: SlowDisk, WaitingForCPU: CPUStarved} {
+	for _, kind := range []Kind{SlowDisk, CPUStarved} {
 		s := newTestCluster(t)
-		s.Reports[2] = Report{Node: 2, Stalls: []Stall{{Phase: phase}}}
+		s.Reports[2] = Report{Node: 2, Conditions: []Condition{{Kind: kind}}}
 		if !s.checkSingleCause(t, kind).Harmless() || !s.Assess().Healthy {
 			t.Errorf("%s alone makes the cluster unhealthy", kind)
 		}

@@ -27,7 +27,7 @@ func (c *Cluster) CountCauses() []CauseCount {
 	counts := make(map[CauseKey]int, len(kinds))
 	for _, info := range kinds {
 		if !info.reported || !c.incomplete {
-			counts[info.kind.keyWithoutNode()] = 0
+			counts[CauseKey{Kind: info.kind, Node: -1, Severity: info.severity}] = 0
 		}
 	}
 
@@ -36,8 +36,6 @@ func (c *Cluster) CountCauses() []CauseCount {
 	}
 	return sortCounts(counts)
 }
-
-func (k Kind) keyWithoutNode() CauseKey { return CauseKey{Kind: k, Node: -1, Severity: k.Severity()} }
 
 func sortCounts(counts map[CauseKey]int) []CauseCount {
 	all := make([]CauseCount, 0, len(counts))
@@ -61,8 +59,10 @@ type CauseHistory struct {
 // Alerts bridge gaps in a series, so a series that only disappeared would prolong its problem.
 func (h *CauseHistory) AddResolved(current []CauseCount, image *metadata.Image) []CauseCount {
 	counts := make(map[CauseKey]int, len(current))
+	confirmed := make(map[Kind]bool, len(current)) // includes the kinds of a newer assessing node
 	for _, c := range current {
 		counts[c.CauseKey] = c.Count
+		confirmed[c.Kind] = confirmed[c.Kind] || c.Node < 0
 		if c.Node >= 0 && !slices.Contains(h.seen, c.CauseKey) {
 			h.seen = append(h.seen, c.CauseKey)
 		}
@@ -70,9 +70,7 @@ func (h *CauseHistory) AddResolved(current []CauseCount, image *metadata.Image) 
 	h.seen = slices.DeleteFunc(h.seen, func(key CauseKey) bool { return image.Nodes[key.Node] == nil })
 
 	for _, key := range h.seen {
-		_, ongoing := counts[key]
-		_, confirmed := counts[key.Kind.keyWithoutNode()]
-		if confirmed && !ongoing {
+		if _, ongoing := counts[key]; confirmed[key.Kind] && !ongoing {
 			counts[key] = 0
 		}
 	}

@@ -17,7 +17,7 @@ func TestKindsListsEveryConstant(t *testing.T) {
 		t.Errorf("%d kinds are declared and %d are listed", len(declared), len(kinds))
 	}
 	for _, m := range declared {
-		if Kind(m[1]).rank() < 0 {
+		if !Kind(m[1]).isKnown() {
 			t.Errorf("%s is not listed, so it has no metric or alert", m[1])
 		}
 	}
@@ -59,7 +59,7 @@ func TestCountCausesCountsDownNodeOnce(t *testing.T) {
 func TestCountCausesOmitsUnconfirmedZeros(t *testing.T) {
 	for _, missing := range []bool{false, true} {
 		s := newTestCluster(t)
-		s.Reports[1] = Report{Node: 1, Stalls: []Stall{{Phase: OutOfSpace}}}
+		s.Reports[1] = Report{Node: 1, Conditions: []Condition{{Kind: DiskLow}}}
 		s.Reports[2] = Report{Node: 2, Incomplete: true}
 		if missing {
 			delete(s.Reports, 2)
@@ -86,7 +86,7 @@ func TestCauseHistoryAddsConfirmedZeros(t *testing.T) {
 		checkLines(t, formatCounts(history.AddResolved(s.countCauses(), s.Image)), want...)
 	}
 
-	check(Report{Node: 1, Stalls: []Stall{{Phase: OutOfSpace}}}, "disk-low 1 critical: 1")
+	check(Report{Node: 1, Conditions: []Condition{{Kind: DiskLow}}}, "disk-low 1 critical: 1")
 	check(Report{Node: 1, Incomplete: true})
 	check(Report{Node: 1}, "disk-low 1 critical: 0")
 

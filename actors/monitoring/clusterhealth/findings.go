@@ -1,6 +1,7 @@
 package clusterhealth
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -23,13 +24,12 @@ func (snap Snapshot) diagnose(c *Cluster) []diagnosis.Finding {
 
 	index := map[diagnosis.Code]int{}
 	for _, cause := range c.Causes() {
-		f, ok := reportedFinding(cause.Problem)
-		isAlreadyDiagnosed := cause.Kind == Lagging &&
-			diagnosis.Has(all, diagnosis.ReplicaLagging, diagnosis.BacklogGrowing, diagnosis.RecoveryStalled)
-		if !ok || isAlreadyDiagnosed {
+		info := cause.Kind.info()
+		if info.cause == "" || diagnosis.Has(all, info.supersededBy...) {
 			continue
 		}
 
+		f := cause.finding()
 		i, seen := index[f.Code]
 		if !seen {
 			i = len(all)
@@ -53,8 +53,8 @@ func (snap Snapshot) evidence(c *Cluster) diagnosis.Cluster {
 		node := diagnosis.Node{ID: int32(n.ID), Connected: n.Up, Downtime: outage.Duration, Stopped: outage.Graceful}
 		node.EmptyDisk = snap.emptyDisks[n.ID]
 		node.DiskLost = n.State == metadata.Replacing.String()
-		for _, s := range snap.Reports[n.ID].Stalls {
-			if s.Phase == OutOfSpace {
+		for _, s := range snap.Reports[n.ID].Conditions {
+			if s.Kind == DiskLow {
 				node.DiskLow = s.Detail
 			}
 		}
@@ -123,7 +123,7 @@ func (snap Snapshot) PartitionEvidence(part *metadata.Partition) diagnosis.Parti
 func (snap Snapshot) findStalledLeaders() map[storage.RaftGroupID]metadata.NodeID {
 	leaders := map[storage.RaftGroupID]metadata.NodeID{}
 	for _, node := range slices.Sorted(maps.Keys(snap.Reports)) {
-		for _, s := range snap.Reports[node].Stalls {
+		for _, s := range snap.Reports[node].Conditions {
 			if s.Phase == BecomingLeader {
 				leaders[s.RaftGroup] = node
 			}
@@ -156,104 +156,19 @@ func nodeIDs(nodes []metadata.NodeID) []int32 {
 	return ids
 }
 
-// reportedKinds holds the cause and remedy of the problems that package diagnosis does not cover.
-var reportedKinds = map[Kind]struct{ cause, remedy string }{
-	NoCluster: {"this node is not a cluster member", "check its peers or join setting, and start the other nodes"},
-	OutOfService: {
-		"replicas are quarantined",
-		"check the disk; a replica is rebuilt automatically if its partition has a quorum; " +
-			"otherwise run troupe salvage, and then troupe cluster recover if the partition remains offline",
-	},
-	NodeUnresponsive: {"a node is connected but unresponsive", "check the node for CPU overload or a paused process"},
-	BackupFailing:    {"backups are failing", "resolve the reported error, then run troupe backup create"},
-	NodeImpaired:     {"a node is impaired and declines leadership", "check the reported disk, link or coordinator"},
-	NodeFenced:       {"a node is fenced and rejects clients", "check its disk and its link to the metadata leader"},
-	Waiting:          {"replica operations are stalled", "check the disks and peer connections of the listed nodes"},
-	Lagging:          {"followers are lagging", "check the disk and network load of their nodes"},
-	ConsumersBlocked: {"an open transaction is blocking read_committed consumers", "troupe explain stuck PARTITION"},
-	RejectingClients: {
-		"a node rejects clients",
-		"correct the reported startup file or truststore; if the node is still starting, check its log",
-	},
-	StartupFileFailed: {
-		"a node serves clients, but cannot apply its startup file",
-		"correct the file, which the node rereads within 15 seconds, or restart with the reported --apply-allow",
-	},
-	SplitCluster: {
-		"configured peers run as separate clusters, so clients may write to either",
-		"choose the cluster to keep and stop the nodes of the others; start each with its original data directory " +
-			"or, if it has none, move its directory aside and start it with an empty one",
-	},
-	DuplicateAddress: {
-		"nodes advertise the same address, so clients send requests to the wrong node",
-		"set advertised.listeners to an address that reaches only the node itself, and restart the node",
-	},
-	ReadFailing: {
-		"a node cannot read its data, so consumers of these records make no progress",
-		"give the node's user access to the reported file, or raise the reported limit; no restart is required",
-	},
-	LogCorrupt: {
-		"the only copy of some records is corrupt, so consumers stop there",
-		"restore the reported file from a copy; otherwise stop the node and run troupe salvage",
-	},
-	PartitionErrors: {
-		"requests for a partition keep failing with a server error",
-		"resolve the reported error; if its cause is unclear, restart the node, which moves its leaderships",
-	},
-	SlowDisk: {
-		"a disk is slow or hung, which delays the writes of its node",
-		"check the disk with iostat -x 1; move other workloads off it, raise its limits or replace it",
-	},
-	CPUStarved: {
-		"a node is short of CPU time",
-		"raise its CPU limit, or move other workloads off its machine; also check for swapping and paused VMs",
-	},
-	Restoring: {
-		"topics are being restored, so their clients must wait",
-		"if troupe backup restore is no longer running, repeat it or delete the topics",
-	},
-	RemoteReadFailing: {
-		"reads from the object store are failing, so consumers of these records make no progress",
-		"restore access to the bucket, or restore a missing or corrupt object under the same key",
-	},
-	OwnershipPending: {
-		"uploads, backups and object deletions wait until the restarted cluster has confirmed that it owns its objects",
-		"wait for about a minute; if the problem remains, check the node's access to the object store",
-	},
-	SchemaWorkOverdue: {
-		"schema compilation or validation is overdue, so registry requests or validated writes time out",
-		"reduce the load or simplify the schemas of the listed principal; restart the node if a job does not end",
-	},
-	PoolNearlyFull: {
-		"a resource pool is nearly full, so clients may be delayed or rejected",
-		"reduce the usage of its largest user, or raise the limit; most pools are a fraction of the memory setting",
-	},
-	BackupPartial: {
-		"the latest restore point lacks selected topics", "troupe backup status   # lists the topics and the causes",
-	},
-	UploadStalled: {
-		"object store operations are failing, so tiered topics may fill the local disks",
-		"troupe self-test --object-store URL   # on the listed node, with its credentials",
-	},
-}
+// finding returns the finding that the problem's kind defines, without evidence.
+func (p Problem) finding() diagnosis.Finding {
+	info := p.Kind.info()
+	code := cmp.Or(p.code, info.code, diagnosis.Code(p.Kind))
+	cause := info.cause
+	remedy := strings.ReplaceAll(info.remedy, "PARTITION", p.Partition)
 
-func reportedFinding(x Problem) (diagnosis.Finding, bool) {
-	text, ok := reportedKinds[x.Kind]
-	code := diagnosis.Code(x.Kind)
-	switch {
-	case x.Kind == ConsumersBlocked && x.Partition == "":
-		code = diagnosis.Rebalancing
-		text.cause = "a group member is blocking a rebalance"
-		text.remedy = "restart the consumer, or wait for its removal"
-	case x.Kind == ConsumersBlocked:
-		code = diagnosis.OpenTransaction
-		text.remedy = "troupe explain stuck " + x.Partition
-		if strings.HasPrefix(x.Reason, hangingReasonPrefix) {
-			code = diagnosis.HangingTransaction
-		}
+	// A group member blocks consumers in another way than a transaction does.
+	if code == diagnosis.Rebalancing {
+		cause = "a group member is blocking a rebalance"
+		remedy = "restart the consumer, or wait for its removal"
 	}
-
-	return diagnosis.Finding{Code: code, Fault: true, Cause: text.cause, Remedies: []string{text.remedy}}, ok
+	return diagnosis.Finding{Code: code, Fault: true, Cause: cause, Remedies: []string{remedy}}
 }
 
 // describe returns the problem's location, duration and reason.

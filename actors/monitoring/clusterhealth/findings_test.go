@@ -22,9 +22,9 @@ func TestAssessFindings(t *testing.T) {
 		},
 		"blocked rebalance": {report: Report{Blockers: []Blocker{{}}}, want: []string{"rebalancing"}},
 		"disk low": {
-			report: Report{Stalls: []Stall{{Phase: OutOfSpace, Detail: "x"}}}, want: []string{"disk-low"},
+			report: Report{Conditions: []Condition{{Kind: DiskLow, Detail: "x"}}}, want: []string{"disk-low"},
 		},
-		"impaired": {report: Report{Stalls: []Stall{{Phase: Impaired}}}, want: []string{"node-impaired"}},
+		"impaired": {report: Report{Conditions: []Condition{{Kind: NodeImpaired}}}, want: []string{"node-impaired"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newTestCluster(t)

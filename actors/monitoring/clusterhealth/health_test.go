@@ -147,9 +147,12 @@ func TestAssessReportsProblems(t *testing.T) {
 		Lagging: []LaggingReplica{
 			{RaftGroup: metadata.MetaRaftGroup, Replica: 3, Node: 2, Entries: 12, MS: 9000, Learner: true},
 		},
-		Stalls: []Stall{
-			{RaftGroup: raftGroup, Replica: 7, Phase: NoQuorum, MS: 6000, Detail: "nodes [2 3], which are down"},
-			{Phase: Syncing, MS: 7000},
+		Conditions: []Condition{
+			{
+				Kind: Waiting, Phase: NoQuorum, RaftGroup: raftGroup, Replica: 7, MS: 6000,
+				Detail: "nodes [2 3], which are down",
+			},
+			{Kind: Waiting, Phase: Syncing, MS: 7000},
 		},
 	}
 	checkLines(t, s.problems(), "quarantined 1 t-0: a byte flipped",
@@ -201,7 +204,7 @@ func TestHasOnlyTransientProblems(t *testing.T) {
 		"a node is down": {func(s *testCluster) { s.kill(3) }, false},
 		"lagging voter with a stall": {func(s *testCluster) {
 			lagVoter(s)
-			s.Reports[1] = Report{Node: 1, Stalls: []Stall{{MS: StallThresholdMS}}}
+			s.Reports[1] = Report{Node: 1, Conditions: []Condition{{Kind: Waiting, MS: StallThresholdMS}}}
 		}, false},
 	} {
 		if got := passing(c.change); got != c.want {
@@ -264,7 +267,9 @@ func TestProblemsSortedByPartition(t *testing.T) {
 func TestAssessImpairedAndFencedNode(t *testing.T) {
 	s := newTestCluster(t)
 	before := len(s.StopBlockers(1))
-	s.Reports[2] = Report{Node: 2, Stalls: []Stall{{Phase: Impaired, Detail: "disk"}, {Phase: Fenced, Detail: "stale"}}}
+	s.Reports[2] = Report{Node: 2, Conditions: []Condition{
+		{Kind: NodeImpaired, Detail: "disk"}, {Kind: NodeFenced, Detail: "stale"},
+	}}
 	checkLines(t, s.problems(), "node-impaired 2 : disk", "node-fenced 2 : stale")
 	if s.Assess().Healthy || len(s.StopBlockers(1)) <= before {
 		t.Error("the cluster is reported as healthy, or stopping another node as safe")
@@ -273,8 +278,9 @@ func TestAssessImpairedAndFencedNode(t *testing.T) {
 
 func TestEmptyDisksExplainStalledElections(t *testing.T) {
 	s := newTestCluster(t)
-	electing := Stall{RaftGroup: s.Image.Partition("t", 1).RaftGroup, Phase: Electing} // node 2 was its leader
-	s.Reports = map[metadata.NodeID]Report{1: {Node: 1, Stalls: []Stall{electing}}}
+	raftGroup := s.Image.Partition("t", 1).RaftGroup // node 2 was its leader
+	electing := Condition{RaftGroup: raftGroup, Kind: Waiting, Phase: Electing}
+	s.Reports = map[metadata.NodeID]Report{1: {Node: 1, Conditions: []Condition{electing}}}
 	s.SetEmptyDisks(map[metadata.NodeID]bool{2: true, 3: true})
 	if f := s.Assess().Findings; len(f) != 1 || strings.Count(fmt.Sprint(f), "empty data directory") != 2 {
 		t.Errorf("got %+v, want one finding that names both disks", f)

@@ -1,11 +1,15 @@
 package clusterhealth
 
-import "slices"
+import (
+	"slices"
 
-// Kind classifies a Problem.
+	"github.com/troupe-mq/troupe/actors/monitoring/diagnosis"
+)
+
+// Kind classifies a Problem. The values are a public interface, and are sent between nodes.
 type Kind string
 
-// Problem kinds. Each needs an entry in kinds and a section in docs/guides/runbooks.md.
+// Problem kinds. Each needs a row in kinds and a section in docs/guides/runbooks.md.
 const (
 	NoCluster         Kind = "no-cluster"
 	Leaderless        Kind = "leaderless"
@@ -60,57 +64,206 @@ const (
 	Info     Severity = "info"     // usually intended by an operator
 )
 
-// kindInfo holds the properties of a Kind.
+// kindInfo holds all properties of a Kind.
 type kindInfo struct {
 	kind     Kind
 	severity Severity
-	harmless bool // leaves the cluster healthy
-	reported bool // can be missed if a node's report is missing
+	label    string // completes "node 2 ..." or "3 partitions ..." in the console
+
+	harmless    bool // leaves the cluster healthy
+	reported    bool // can be missed if a node's report is missing
+	transient   bool // may resolve within a second if no other problem exists
+	unready     bool // makes its node fail the readiness check
+	objectStore bool // an operation on the object store fails or waits
+
+	// symptomRank is positive if another fault of the same node can explain the problem. Any fault
+	// with a lower rank does.
+	symptomRank int
+	// sparesReplicas is set if the problem cannot cause the symptoms of its node.
+	sparesReplicas bool
+
+	// The finding for a root cause of this kind. A kind has no cause if package diagnosis derives its
+	// findings from further evidence, or if the problem's reason includes the remedy. PARTITION in
+	// a remedy stands for the problem's partition.
+	cause, remedy string
+	code          diagnosis.Code   // defaults to the kind
+	supersededBy  []diagnosis.Code // more specific findings of package diagnosis
 }
 
-// kinds lists all kinds in display order.
+// kinds defines all kinds, in display order.
 var kinds = []kindInfo{
-	{kind: NoCluster, severity: Warning},
-	{kind: SplitCluster, severity: Critical},
-	{kind: Leaderless, severity: Critical},
-	{kind: OutOfService, severity: Critical, reported: true},
-	{kind: DuplicateAddress, severity: Critical},
-	{kind: NodeDown, severity: Warning},
-	{kind: NodeUnresponsive, severity: Warning},
-	{kind: NodeImpaired, severity: Warning, reported: true},
-	{kind: NodeFenced, severity: Warning, reported: true},
-	{kind: DiskLow, severity: Critical, reported: true},
-	{kind: RejectingClients, severity: Critical, reported: true},
-	{kind: ReadFailing, severity: Critical, reported: true},
-	{kind: LogCorrupt, severity: Critical, reported: true},
-	{kind: PartitionErrors, severity: Critical, reported: true},
-	{kind: Waiting, severity: Warning, reported: true},
-	{kind: Restoring, severity: Info},
-	{kind: UnderReplicated, severity: Warning},
-	{kind: Lagging, severity: Warning, reported: true},
-	{kind: SlowDisk, severity: Warning, harmless: true, reported: true},
-	{kind: CPUStarved, severity: Warning, harmless: true, reported: true},
-	{kind: SchemaWorkOverdue, severity: Warning, reported: true},
-	{kind: StartupFileFailed, severity: Warning, harmless: true, reported: true},
-	{kind: PoolNearlyFull, severity: Warning, harmless: true, reported: true},
-	{kind: RemoteReadFailing, severity: Warning, harmless: true, reported: true},
-	{kind: UploadStalled, severity: Warning, harmless: true, reported: true},
-	{kind: OwnershipPending, severity: Warning, harmless: true, reported: true},
-	{kind: BackupFailing, severity: Warning, harmless: true, reported: true},
-	{kind: BackupPartial, severity: Warning, harmless: true, reported: true},
-	{kind: ConsumersBlocked, severity: Warning, harmless: true, reported: true},
-	{kind: StoreQuarantined, severity: Warning, harmless: true, reported: true},
-	{kind: NotActive, severity: Info, harmless: true, reported: true},
-	{kind: RackQuorum, severity: Info, harmless: true},
-	{kind: LeaderRacks, severity: Info, harmless: true},
-	{kind: TooFewReplicas, severity: Info, harmless: true},
-	{kind: WorkSuspended, severity: Info, harmless: true, reported: true},
-	{kind: TwoReplicas, severity: Info, harmless: true},
-	{kind: SharedListener, severity: Info, harmless: true},
-	{kind: Cordoned, severity: Info, harmless: true},
-	{kind: RebalancingPaused, severity: Info, harmless: true},
-	{kind: Throttled, severity: Info, harmless: true},
-	{kind: Moving, severity: Info, harmless: true},
+	{
+		kind: NoCluster, severity: Warning, label: "no cluster",
+		cause:  "this node is not a cluster member",
+		remedy: "check its peers or join setting, and start the other nodes",
+	},
+	{
+		kind: SplitCluster, severity: Critical, label: "in another cluster",
+		cause: "configured peers run as separate clusters, so clients may write to either",
+		remedy: "choose the cluster to keep and stop the nodes of the others; start each with its original data " +
+			"directory or, if it has none, move its directory aside and start it with an empty one",
+	},
+	{kind: Leaderless, severity: Critical, label: "leaderless", transient: true},
+	{
+		kind: OutOfService, severity: Critical, label: "with a replica out of service",
+		reported: true,
+		cause:    "replicas are quarantined",
+		remedy: "check the disk; a replica is rebuilt automatically if its partition has a quorum; otherwise run " +
+			"troupe salvage, and then troupe cluster recover if the partition remains offline",
+	},
+	{
+		kind: DuplicateAddress, severity: Critical, label: "duplicate address",
+		sparesReplicas: true,
+		cause:          "nodes advertise the same address, so clients send requests to the wrong node",
+		remedy:         "set advertised.listeners to an address that reaches only the node itself, and restart the node",
+	},
+	{kind: NodeDown, severity: Warning, label: "down"},
+	{
+		kind: NodeUnresponsive, severity: Warning, label: "unresponsive",
+		symptomRank: 5,
+		cause:       "a node is connected but unresponsive",
+		remedy:      "check the node for CPU overload or a paused process",
+	},
+	{
+		kind: NodeImpaired, severity: Warning, label: "impaired",
+		reported: true, symptomRank: 3, unready: true,
+		cause:  "a node is impaired and declines leadership",
+		remedy: "check the reported disk, link or coordinator",
+	},
+	{
+		kind: NodeFenced, severity: Warning, label: "fenced",
+		reported: true, symptomRank: 4, unready: true,
+		cause:  "a node is fenced and rejects clients",
+		remedy: "check its disk and its link to the metadata leader",
+	},
+	{kind: DiskLow, severity: Critical, label: "low on disk space", reported: true},
+	{
+		kind: RejectingClients, severity: Critical, label: "rejecting clients",
+		reported: true, unready: true,
+		cause:  "a node rejects clients",
+		remedy: "correct the reported startup file or truststore; if the node is still starting, check its log",
+	},
+	{
+		kind: ReadFailing, severity: Critical, label: "disk reads failing",
+		reported: true,
+		cause:    "a node cannot read its data, so consumers of these records make no progress",
+		remedy: "give the node's user access to the reported file, or raise the reported limit; no restart is " +
+			"required",
+	},
+	{
+		kind: LogCorrupt, severity: Critical, label: "corrupt log",
+		reported: true,
+		cause:    "the only copy of some records is corrupt, so consumers stop there",
+		remedy:   "restore the reported file from a copy; otherwise stop the node and run troupe salvage",
+	},
+	{
+		kind: PartitionErrors, severity: Critical, label: "requests failing",
+		reported: true, symptomRank: 7,
+		cause:  "requests for a partition keep failing with a server error",
+		remedy: "resolve the reported error; if its cause is unclear, restart the node, which moves its leaderships",
+	},
+	{
+		kind: Waiting, severity: Warning, label: "stalled",
+		reported: true, symptomRank: 6,
+		cause:  "replica operations are stalled",
+		remedy: "check the disks and peer connections of the listed nodes",
+	},
+	{
+		kind: Restoring, severity: Info, label: "being restored",
+		cause:  "topics are being restored, so their clients must wait",
+		remedy: "if troupe backup restore is no longer running, repeat it or delete the topics",
+	},
+	{kind: UnderReplicated, severity: Warning, label: "under-replicated", transient: true},
+	{
+		kind: Lagging, severity: Warning, label: "with a lagging replica",
+		reported: true, symptomRank: 8,
+		cause:        "followers are lagging",
+		remedy:       "check the disk and network load of their nodes",
+		supersededBy: []diagnosis.Code{diagnosis.ReplicaLagging, diagnosis.BacklogGrowing, diagnosis.RecoveryStalled},
+	},
+	{
+		kind: SlowDisk, severity: Warning, label: "slow disk",
+		harmless: true, reported: true, symptomRank: 1,
+		cause:  "a disk is slow or hung, which delays the writes of its node",
+		remedy: "check the disk with iostat -x 1; move other workloads off it, raise its limits or replace it",
+	},
+	{
+		kind: CPUStarved, severity: Warning, label: "short of CPU time",
+		harmless: true, reported: true, symptomRank: 2,
+		cause:  "a node is short of CPU time",
+		remedy: "raise its CPU limit, or move other workloads off its machine; also check for swapping and paused VMs",
+	},
+	{
+		kind: SchemaWorkOverdue, severity: Warning, label: "schema work overdue",
+		reported: true, sparesReplicas: true,
+		cause: "schema compilation or validation is overdue, so registry requests or validated writes time out",
+		remedy: "reduce the load or simplify the schemas of the listed principal; restart the node if a job does " +
+			"not end",
+	},
+	{
+		kind: StartupFileFailed, severity: Warning, label: "startup file rejected",
+		harmless: true, reported: true,
+		cause: "a node serves clients, but cannot apply its startup file",
+		remedy: "correct the file, which the node rereads within 15 seconds, or restart with the reported " +
+			"--apply-allow",
+	},
+	{
+		kind: PoolNearlyFull, severity: Warning, label: "resource pool nearly full",
+		harmless: true, reported: true,
+		cause: "a resource pool is nearly full, so clients may be delayed or rejected",
+		remedy: "reduce the usage of its largest user, or raise the limit; most pools are a fraction of the memory " +
+			"setting",
+	},
+	{
+		kind: RemoteReadFailing, severity: Warning, label: "remote reads failing",
+		harmless: true, reported: true, objectStore: true,
+		cause:  "reads from the object store are failing, so consumers of these records make no progress",
+		remedy: "restore access to the bucket, or restore a missing or corrupt object under the same key",
+	},
+	{
+		kind: UploadStalled, severity: Warning, label: "upload stalled",
+		harmless: true, reported: true, objectStore: true,
+		cause:  "object store operations are failing, so tiered topics may fill the local disks",
+		remedy: "troupe self-test --object-store URL   # on the listed node, with its credentials",
+	},
+	{
+		kind: OwnershipPending, severity: Warning, label: "confirming bucket ownership",
+		harmless: true, reported: true, objectStore: true,
+		cause: "uploads, backups and object deletions wait until the restarted cluster has confirmed that it owns " +
+			"its objects",
+		remedy: "wait for about a minute; if the problem remains, check the node's access to the object store",
+	},
+	{
+		kind: BackupFailing, severity: Warning, label: "backups failing",
+		harmless: true, reported: true, objectStore: true,
+		cause:  "backups are failing",
+		remedy: "resolve the reported error, then run troupe backup create",
+	},
+	{
+		kind: BackupPartial, severity: Warning, label: "backups omitting topics",
+		harmless: true, reported: true, objectStore: true,
+		cause:  "the latest restore point lacks selected topics",
+		remedy: "troupe backup status   # lists the topics and the causes",
+	},
+	{
+		kind: ConsumersBlocked, severity: Warning, label: "blocked by an open transaction",
+		harmless: true, reported: true,
+		code:   diagnosis.OpenTransaction,
+		cause:  "an open transaction is blocking read_committed consumers",
+		remedy: "troupe explain stuck PARTITION",
+	},
+	{kind: StoreQuarantined, severity: Warning, label: "store quarantined", harmless: true, reported: true},
+	{kind: NotActive, severity: Info, label: "not active", harmless: true, reported: true},
+	{kind: RackQuorum, severity: Info, label: "quorum depends on one rack", harmless: true},
+	{kind: LeaderRacks, severity: Info, label: "leader racks not applied", harmless: true},
+	{kind: TooFewReplicas, severity: Info, label: "below the replication factor", harmless: true},
+	{kind: WorkSuspended, severity: Info, label: "background work suspended", harmless: true, reported: true},
+	{kind: TwoReplicas, severity: Info, label: "two replicas", harmless: true},
+	{kind: SharedListener, severity: Info, label: "shared listener address", harmless: true},
+	{kind: Cordoned, severity: Info, label: "cordoned", harmless: true},
+	{kind: RebalancingPaused, severity: Info, label: "rebalancing paused", harmless: true},
+	{kind: Throttled, severity: Info, label: "moves throttled", harmless: true},
+	{kind: Moving, severity: Info, label: "reassigning", harmless: true},
 }
 
 // Kinds returns all kinds in display order.
@@ -125,29 +278,54 @@ func Kinds() []Kind {
 // Severity returns the kind's severity. An unknown kind is a warning.
 func (k Kind) Severity() Severity { return k.info().severity }
 
-func (k Kind) rank() int {
-	return slices.IndexFunc(kinds, func(info kindInfo) bool { return info.kind == k })
-}
+// Label returns the kind's display text.
+func (k Kind) Label() string { return k.info().label }
 
-func (k Kind) info() kindInfo {
-	if i := k.rank(); i >= 0 {
-		return kinds[i]
+// FailsReadiness reports whether the kind makes its node unready. Such a node can remain in the
+// ISR, but may be unable to persist a write or to serve clients.
+func (k Kind) FailsReadiness() bool { return k.info().unready }
+
+// ConcernsObjectStore reports whether the kind describes an operation on the object store.
+func (k Kind) ConcernsObjectStore() bool { return k.info().objectStore }
+
+// position returns the kind's index in kinds, or len(kinds) if it is unknown.
+func (k Kind) position() int {
+	for i := range kinds {
+		if kinds[i].kind == k {
+			return i
+		}
 	}
-	return kindInfo{kind: k, severity: Warning}
+	return len(kinds)
 }
 
-// kindsByPhase lists the stall phases that have their own problem kind.
-var kindsByPhase = map[Phase]Kind{
-	Impaired: NodeImpaired, Fenced: NodeFenced, OutOfSpace: DiskLow, Archiving: UploadStalled,
-	BackupFailed: BackupFailing, ReadingRemote: RemoteReadFailing, ClaimingBucket: OwnershipPending,
-	BackupOmitting: BackupPartial, PoolFilling: PoolNearlyFull, RejectingConns: RejectingClients,
-	ReadingLog: ReadFailing, FailingRequests: PartitionErrors, ApplyingFile: StartupFileFailed,
-	CheckingSchemas: SchemaWorkOverdue, WaitingForDisk: SlowDisk, WaitingForCPU: CPUStarved,
-	CorruptLog: LogCorrupt,
+func (k Kind) isKnown() bool { return k.position() < len(kinds) }
+
+// info returns the kind's row, which must not be modified. It generates a row for a kind from a
+// newer release.
+func (k Kind) info() *kindInfo {
+	if i := k.position(); i < len(kinds) {
+		return &kinds[i]
+	}
+	return &kindInfo{
+		kind: k, severity: Warning, label: string(k),
+		cause:  "a node with a newer version reports the problem " + string(k),
+		remedy: "run troupe cluster status with the --address of that node, which has the remedy",
+	}
 }
 
-// backgroundPhases lists the stall phases that are reported as WorkSuspended.
-var backgroundPhases = []Phase{EnforcingRetention, ExpiringProducers, Compacting, BalancingLeaders, MovingReplicas}
+// Severity returns the urgency of the problem if it persists.
+func (p Problem) Severity() Severity {
+	hasAlert := slices.Contains([]Severity{Critical, Warning, Info}, p.reportedSeverity)
+	if hasAlert && !p.Kind.isKnown() {
+		return p.reportedSeverity
+	}
+	return p.Kind.Severity()
+}
 
-// transientKinds may resolve quickly if no other problem exists.
-var transientKinds = []Kind{Leaderless, UnderReplicated}
+// Harmless reports whether the problem is informational and leaves the cluster healthy.
+func (p Problem) Harmless() bool {
+	if !p.Kind.isKnown() {
+		return p.reportedHarmless
+	}
+	return p.Kind.info().harmless
+}

@@ -45,7 +45,7 @@ func TestRecoveryAdvisesWaitingOnlyIfBacklogShrinks(t *testing.T) {
 
 func TestRecoveryYieldsToFaultOfNode(t *testing.T) {
 	c := newRecoveringCluster(t, backlog.Growing)
-	c.Reports[3] = Report{Node: 3, Stalls: []Stall{{Phase: WaitingForDisk}}}
+	c.Reports[3] = Report{Node: 3, Conditions: []Condition{{Kind: SlowDisk}}}
 
 	got := c.Assess()
 
@@ -96,7 +96,7 @@ func (c *testCluster) findingLines() (lines []string) {
 func TestRecoveryExplainsNewLeaderThatCannotCommit(t *testing.T) {
 	c := newSecondCrashCluster(t)
 	report := c.Reports[2]
-	report.Stalls = []Stall{{RaftGroup: c.Image.Partition("t", 0).RaftGroup, Phase: BecomingLeader}}
+	report.AddConditions(Condition{RaftGroup: c.Image.Partition("t", 0).RaftGroup, Kind: Waiting, Phase: BecomingLeader})
 	c.Reports[2] = report
 
 	lines := append(c.findingLines(), c.problems()...)

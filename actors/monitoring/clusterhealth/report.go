@@ -21,7 +21,8 @@ type Report struct {
 	// Followers of this node's leaders that are unresponsive or have lagged for longer than
 	// StallThresholdMS.
 	Lagging []LaggingReplica `json:"Lagging"`
-	Stalls  []Stall          `json:"Stalls"` // operations stalled for longer than StallThresholdMS
+	// The problems that the node has detected itself. See AddConditions.
+	Conditions []Condition `json:"Conditions"`
 	// Transactions and group members, coordinated by this node, that have blocked consumers for a
 	// long time.
 	Blockers []Blocker `json:"Blockers,omitempty"`
@@ -35,6 +36,16 @@ type Report struct {
 	Recovering []backlog.Recovery `json:"Recovering,omitempty"`
 	// Incomplete is set if a replica or coordinator did not respond in time.
 	Incomplete bool `json:"Incomplete,omitempty"`
+}
+
+// AddConditions appends the conditions, each with the severity and harmlessness of its kind.
+func (r *Report) AddConditions(conditions ...Condition) {
+	for _, c := range conditions {
+		info := c.Kind.info()
+		c.Severity = info.severity
+		c.Harmless = info.harmless
+		r.Conditions = append(r.Conditions, c)
+	}
 }
 
 // VoterSets lists the voter nodes of a Raft group: one set, or two during joint consensus. A
@@ -70,13 +81,26 @@ type LaggingReplica struct {
 	MS           int64               `json:"MS"`           // age of the oldest unacknowledged entry, in milliseconds
 }
 
-// Stall describes a replica or node operation that is not progressing.
-type Stall struct {
-	RaftGroup storage.RaftGroupID `json:"RaftGroup"`
+// Condition is a problem that a node has detected in itself or in one of its replicas.
+type Condition struct {
+	Kind      Kind                `json:"Kind"`
+	Phase     Phase               `json:"Phase,omitempty"` // only if Kind is Waiting
+	RaftGroup storage.RaftGroupID `json:"RaftGroup"`       // 0 for the whole node
 	Replica   storage.ReplicaID   `json:"Replica"`
-	Phase     Phase               `json:"Phase"`
-	MS        int64               `json:"MS"`     // duration in milliseconds
-	Detail    string              `json:"Detail"` // the awaited node or resource
+	MS        int64               `json:"MS"` // duration in milliseconds; 0 if unknown
+	Detail    string              `json:"Detail"`
+
+	// Report.AddConditions sets these fields for receivers that do not know the kind. Otherwise, a
+	// harmless kind from a newer release would make the cluster unhealthy, and stall its upgrade.
+	Severity Severity `json:"Severity"`
+	Harmless bool     `json:"Harmless"`
+}
+
+// Suspension is background work that is suspended or overdue. Its node reports it as WorkSuspended.
+type Suspension struct {
+	Work      string              // such as "compaction"
+	RaftGroup storage.RaftGroupID // 0 for the whole node
+	Detail    string              // the reason and its remedy
 }
 
 // Blocker is an open transaction that blocks read_committed consumers, or a group member that
@@ -104,45 +128,15 @@ type BlockedGroup struct {
 	Group     string              `json:"Group"`
 }
 
-// Phase is the state in which a replica or node is stalled.
+// Phase is the step in which a replica or node is Waiting. Any other condition has its own Kind.
 type Phase string
 
-// Stall phases. The values are sent between nodes and must not change.
+// Phases. The values are sent between nodes and must not change.
 const (
-	Electing Phase = "electing"           // no leader, although a majority could elect one
-	NoQuorum Phase = "waiting for quorum" // too few of its voters are up
-	// BecomingLeader means that the new leader has not yet committed an entry in its term.
-	BecomingLeader Phase = "becoming leader"
-	Syncing        Phase = "syncing"                // waiting for a disk sync
-	CatchingUp     Phase = "catching up"            // a member lacks entries
-	Archiving      Phase = "archiving"              // a tiered storage operation fails
-	ReadingRemote  Phase = "reading remote records" // a read from the object store fails
-	CorruptLog     Phase = "corrupt log"            // a part of the only voter's log is unreadable
-	ReadingLog     Phase = "reading the log"        // a read of local data that may be intact fails
-	// FailingRequests means that a partition's requests fail for a reason that no other phase
-	// explains.
-	FailingRequests Phase = "failing requests"
-	// These conditions apply to the whole node.
-	ClaimingBucket Phase = "confirming bucket ownership"
-	PoolFilling    Phase = "resource pool nearly full"
-	BackupFailed   Phase = "backup failing"
-	BackupOmitting Phase = "backup omitting topics"
-	Impaired       Phase = "impaired"
-	Fenced         Phase = "fenced"
-	RejectingConns Phase = "rejecting clients"
-	ApplyingFile   Phase = "applying startup file"
-	OutOfSpace     Phase = "out of disk space"
-	// Writes are slow, either because of the disk or because the process lacks CPU time.
-	WaitingForDisk Phase = "waiting for the disk"
-	WaitingForCPU  Phase = "waiting for a CPU"
-	// CheckingSchemas means that a schema compilation or a record validation is overdue.
-	CheckingSchemas Phase = "checking schemas"
-	// This background work is suspended or overdue.
-	EnforcingRetention Phase = "retention"
-	ExpiringProducers  Phase = "producer expiration"
-	Compacting         Phase = "compaction"
-	BalancingLeaders   Phase = "leader balancing"
-	MovingReplicas     Phase = "replica moves"
+	Electing       Phase = "electing"           // no leader, although a majority could elect one
+	NoQuorum       Phase = "waiting for quorum" // too few of its voters are up
+	BecomingLeader Phase = "becoming leader"    // the new leader has not committed an entry in its term
+	Syncing        Phase = "syncing"            // waiting for a disk sync
 )
 
 // StallThresholdMS is the time in milliseconds after which a wait is reported as a stall.

@@ -16,7 +16,7 @@ func (snap Snapshot) StopBlockers(n metadata.NodeID) (reasons []string) {
 
 	unavailable := append([]metadata.NodeID{n}, snap.unreported...)
 	for id, r := range snap.Reports {
-		if slices.ContainsFunc(r.Stalls, Stall.failsReadiness) {
+		if slices.ContainsFunc(r.Conditions, func(c Condition) bool { return c.Kind.FailsReadiness() }) {
 			unavailable = append(unavailable, id)
 		}
 	}
@@ -27,12 +27,6 @@ func (snap Snapshot) StopBlockers(n metadata.NodeID) (reasons []string) {
 		}
 	})
 	return reasons
-}
-
-// failsReadiness reports whether the condition makes its node unready. Such a node can remain in
-// the ISR, but may be unable to persist a write or to take over the clients of a stopped node.
-func (s Stall) failsReadiness() bool {
-	return s.Phase == Impaired || s.Phase == Fenced || s.Phase == RejectingConns
 }
 
 // stopBlocker returns the reason why the partition cannot tolerate stopping node n, or "" if it

@@ -200,11 +200,11 @@ func TestAssessLostQuorumDespiteAnnouncedLeader(t *testing.T) {
 }
 
 func TestUnreadyNodeIsUnhealthyAndBlocksOtherRestarts(t *testing.T) {
-	for _, phase := range []Phase{Impaired, Fenced, RejectingConns} {
+	for _, kind := range []Kind{NodeImpaired, NodeFenced, RejectingClients} {
 		s := newTestCluster(t)
-		s.Reports[2] = Report{Node: 2, Stalls: []Stall{{Phase: phase}}}
+		s.Reports[2] = Report{Node: 2, Conditions: []Condition{{Kind: kind}}}
 		if c := s.Assess(); c.Healthy || len(c.Findings) != 1 || c.Problems[0].Kind == Waiting {
-			t.Errorf("%s: got %+v, want a specific problem with a finding", phase, c)
+			t.Errorf("%s: got %+v, want a specific problem with a finding", kind, c)
 		}
 		const reason = ": 1 of 3 voters would remain caught up, 2 are needed; not ready: node 2"
 		checkLines(t, s.StopBlockers(1), "__meta"+reason, "t-0"+reason, "t-1"+reason)

@@ -2,7 +2,8 @@
 // `troupe explain`, `troupe cluster status` and the console share these rules (ADR 30).
 //
 // All functions are pure. Package evidence collects the input through the Kafka protocol, and package
-// health collects it from node reports. A rule that lacks evidence returns an [Inconclusive] finding.
+// clusterhealth collects it from node reports. A rule that lacks evidence returns an [Inconclusive]
+// finding.
 package diagnosis
 
 import (

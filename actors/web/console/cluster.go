@@ -168,46 +168,8 @@ func causesByImpact(h clusterhealth.Cluster) []clusterhealth.Cause {
 	return causes
 }
 
-// problemLabels maps problem kinds to display text.
-var problemLabels = map[clusterhealth.Kind]string{
-	clusterhealth.NoCluster: "no cluster", clusterhealth.Leaderless: "leaderless",
-	clusterhealth.OutOfService: "with a replica out of service", clusterhealth.NodeDown: "down",
-	clusterhealth.NodeUnresponsive: "unresponsive", clusterhealth.Waiting: "stalled",
-	clusterhealth.UnderReplicated:  "under-replicated",
-	clusterhealth.Lagging:          "with a lagging replica",
-	clusterhealth.StoreQuarantined: "store quarantined", clusterhealth.NotActive: "not active",
-	clusterhealth.BackupFailing:     "backups failing",
-	clusterhealth.RackQuorum:        "quorum depends on one rack",
-	clusterhealth.TwoReplicas:       "two replicas",
-	clusterhealth.DuplicateAddress:  "duplicate address",
-	clusterhealth.SplitCluster:      "in another cluster",
-	clusterhealth.SharedListener:    "shared listener address",
-	clusterhealth.Cordoned:          "cordoned",
-	clusterhealth.LeaderRacks:       "leader racks not applied",
-	clusterhealth.RebalancingPaused: "rebalancing paused",
-	clusterhealth.Throttled:         "moves throttled",
-	clusterhealth.BackupPartial:     "backups omitting topics",
-	clusterhealth.ConsumersBlocked:  "blocked by an open transaction",
-	clusterhealth.TooFewReplicas:    "below the replication factor",
-	clusterhealth.Moving:            "reassigning", clusterhealth.NodeImpaired: "impaired", clusterhealth.NodeFenced: "fenced",
-	clusterhealth.OwnershipPending:  "confirming bucket ownership",
-	clusterhealth.UploadStalled:     "upload stalled",
-	clusterhealth.RemoteReadFailing: "remote reads failing",
-	clusterhealth.Restoring:         "being restored",
-	clusterhealth.RejectingClients:  "rejecting clients",
-	clusterhealth.ReadFailing:       "disk reads failing",
-	clusterhealth.LogCorrupt:        "corrupt log",
-	clusterhealth.PartitionErrors:   "requests failing",
-	clusterhealth.StartupFileFailed: "startup file rejected",
-	clusterhealth.SlowDisk:          "slow disk",
-	clusterhealth.CPUStarved:        "short of CPU time",
-	clusterhealth.DiskLow:           "low on disk space",
-}
-
-func problemLabel(k clusterhealth.Kind) string { return cmp.Or(problemLabels[k], string(k)) }
-
 func newRootCause(cause clusterhealth.Cause) rootCause {
-	c := rootCause{Cause: cause, Label: problemLabel(cause.Kind), Location: cause.Partition}
+	c := rootCause{Cause: cause, Label: cause.Kind.Label(), Location: cause.Partition}
 	if cause.Node >= 0 && c.Location != "" {
 		c.Location += fmt.Sprintf(" on node %d", cause.Node)
 	} else if cause.Node >= 0 {
@@ -225,10 +187,10 @@ func newRootCause(cause clusterhealth.Cause) rootCause {
 			continue // implied by the partition's other problem
 		}
 
-		i := slices.IndexFunc(c.Groups, func(g effectGroup) bool { return g.Label == problemLabel(e.Kind) })
+		i := slices.IndexFunc(c.Groups, func(g effectGroup) bool { return g.Label == e.Kind.Label() })
 		if i < 0 {
 			i = len(c.Groups)
-			c.Groups = append(c.Groups, effectGroup{Label: problemLabel(e.Kind)})
+			c.Groups = append(c.Groups, effectGroup{Label: e.Kind.Label()})
 		}
 		g := &c.Groups[i]
 

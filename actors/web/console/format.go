@@ -23,7 +23,7 @@ var templateFuncs = template.FuncMap{
 	"trend": lagtrend.Series.Trend, "harmless": clusterhealth.Problem.Harmless, "isZeroTime": time.Time.IsZero,
 	"offsets": hasLogStats.offsetCount, "unstableOffsets": hasLogStats.unstableOffsets,
 	"preview": content.oneLinePreview, "isDeadLetter": (*messageView).isDeadLetter,
-	"countOrDash": formatCountOrDash, "rate": formatRate, "role": formatRole, "kind": problemLabel,
+	"countOrDash": formatCountOrDash, "rate": formatRate, "role": formatRole, "kind": clusterhealth.Kind.Label,
 	"lagChart": lagChart, "timeLagAt": lag.Partition.TimeLag, "topicsOf": topicsOf, "editQuotaURL": editQuotaURL,
 	"setting": formatSetting, "attrs": formatAttrs, "unixMilli": time.UnixMilli,
 	"sections": func() []section { return sections },

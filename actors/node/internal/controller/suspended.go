@@ -12,7 +12,7 @@ import (
 
 // SuspendedWork returns the moves and drains that make no progress, or nil unless this node is the
 // metadata leader.
-func (pl *Placer) SuspendedWork() []clusterhealth.Stall {
+func (pl *Placer) SuspendedWork() []clusterhealth.Suspension {
 	s, err := pl.handlePlan(pl.nodeCtx.ID, rpc.Empty{})
 	if err != nil {
 		return nil
@@ -20,9 +20,9 @@ func (pl *Placer) SuspendedWork() []clusterhealth.Stall {
 	return suspendedMoves(pl.nodeCtx.Image(), s)
 }
 
-func suspendedMoves(image *metadata.Image, s supervisor.Status) (all []clusterhealth.Stall) {
+func suspendedMoves(image *metadata.Image, s supervisor.Status) (all []clusterhealth.Suspension) {
 	add := func(group storage.RaftGroupID, reason string) {
-		all = append(all, clusterhealth.Stall{RaftGroup: group, Phase: clusterhealth.MovingReplicas, Detail: reason})
+		all = append(all, clusterhealth.Suspension{RaftGroup: group, Work: "replica moves", Detail: reason})
 	}
 
 	for _, m := range s.Running {

@@ -72,8 +72,9 @@ func (e event) log(log *slog.Logger, partitions []*metadata.Partition, attrs ...
 		slices.Concat([]any{"event", e.name}, attrs, partitionAttrs(partitions))...)
 }
 
-// Stalls logs one record per phase for the stalls that have started and ended.
-func Stalls(log *slog.Logger, image *metadata.Image, started, ended []clusterhealth.Stall) {
+// Stalls logs one record per phase for the stalls that have started and ended. A failing
+// operation has no phase, so its kind takes that place.
+func Stalls(log *slog.Logger, image *metadata.Image, started, ended []clusterhealth.Condition) {
 	stalled := event{level: slog.LevelWarn, name: "replica.stalled", message: "replica operation stalled"}
 	logStalls(log, image, stalled, started)
 
@@ -81,21 +82,22 @@ func Stalls(log *slog.Logger, image *metadata.Image, started, ended []clusterhea
 	logStalls(log, image, resumed, ended)
 }
 
-func logStalls(log *slog.Logger, image *metadata.Image, e event, stalls []clusterhealth.Stall) {
-	longest := map[clusterhealth.Phase]clusterhealth.Stall{}
-	partitions := map[clusterhealth.Phase][]*metadata.Partition{}
+func logStalls(log *slog.Logger, image *metadata.Image, e event, stalls []clusterhealth.Condition) {
+	longest := map[string]clusterhealth.Condition{}
+	partitions := map[string][]*metadata.Partition{}
 	for _, s := range stalls {
-		if s.MS >= longest[s.Phase].MS {
-			longest[s.Phase] = s
+		phase := cmp.Or(string(s.Phase), string(s.Kind))
+		if s.MS >= longest[phase].MS {
+			longest[phase] = s
 		}
 		if p := image.RaftGroup(s.RaftGroup); p != nil {
-			partitions[s.Phase] = append(partitions[s.Phase], p)
+			partitions[phase] = append(partitions[phase], p)
 		}
 	}
 
 	for _, phase := range slices.Sorted(maps.Keys(longest)) {
 		s := longest[phase]
-		attrs := []any{"phase", string(phase)}
+		attrs := []any{"phase", phase}
 		if e.level >= slog.LevelWarn { // The detail is stale after the stall ends.
 			attrs = append(attrs, "detail", s.Detail)
 		}

@@ -96,7 +96,7 @@ func TestPeersDistinguishesShutdownFromFailure(t *testing.T) {
 
 func TestResumedEventOmitsStallDetail(t *testing.T) {
 	var out strings.Builder
-	stalls := []clusterhealth.Stall{{Phase: "commit", Detail: "down", MS: 6000}}
+	stalls := []clusterhealth.Condition{{Phase: "commit", Detail: "down", MS: 6000}}
 	Stalls(slog.New(slog.NewTextHandler(&out, nil)), newImage(t), stalls, stalls)
 	checkLog(t, &out, "replica.stalled phase=commit detail=down", "replica.resumed phase=commit duration=6s")
 }

@@ -10,7 +10,7 @@ import (
 
 // SuspendedWork returns the local leaderships that the balancer withholds from their preferred
 // leaders. It omits preferred leaders that are ineligible or out of sync, which status already reports.
-func (mgr *Manager) SuspendedWork() (all []clusterhealth.Stall) {
+func (mgr *Manager) SuspendedWork() (all []clusterhealth.Suspension) {
 	mgr.replicas.Each(func(ref *replica.Ref) {
 		preferred, ok := displacedLeader(ref)
 		if !ok || mgr.IsIneligible(preferred.Node) {
@@ -18,8 +18,8 @@ func (mgr *Manager) SuspendedWork() (all []clusterhealth.Stall) {
 		}
 
 		if reason := mgr.balancingBlocker(preferred.Node); reason != "" {
-			all = append(all, clusterhealth.Stall{
-				RaftGroup: ref.RaftGroup, Phase: clusterhealth.BalancingLeaders, Detail: reason,
+			all = append(all, clusterhealth.Suspension{
+				RaftGroup: ref.RaftGroup, Work: "leader balancing", Detail: reason,
 			})
 		}
 	})

@@ -71,7 +71,7 @@ func (c *compactionWorker) run() {
 // runPass calls compact for each of the worker's partitions, and records the result for status.
 // compact returns the reason why the partition's compaction is suspended, or "".
 func (c *compactionWorker) runPass(compact func(*metadata.Partition, *replica.Ref, *metadata.Topic) string) {
-	var skipped []clusterhealth.Stall
+	var skipped []clusterhealth.Suspension
 	c.suspended.beginPass(c.internal, c.nodeCtx.Now())
 	c.forEachLedPartition(func(p *metadata.Partition, ref *replica.Ref, t *metadata.Topic) {
 		if !t.Settings().Policy.Compact || t.Internal != c.internal || c.nodeCtx.Stopped() {
@@ -79,7 +79,7 @@ func (c *compactionWorker) runPass(compact func(*metadata.Partition, *replica.Re
 		}
 		if reason := compact(p, ref, t); reason != "" {
 			skipped = append(skipped,
-				clusterhealth.Stall{RaftGroup: p.RaftGroup, Phase: clusterhealth.Compacting, Detail: reason})
+				clusterhealth.Suspension{RaftGroup: p.RaftGroup, Work: "compaction", Detail: reason})
 		}
 	})
 	c.suspended.endPass(c.internal, skipped)

@@ -27,14 +27,14 @@ const overduePassDuration = time.Hour
 // suspensions records the work that the latest passes skipped. It is safe for concurrent use.
 type suspensions struct {
 	mu             sync.Mutex
-	retention      clusterhealth.Stall // zero if the last check was complete
+	retention      clusterhealth.Suspension // zero if the last check was complete
 	internal, user compactionPass
 }
 
 // compactionPass is the progress of one compaction worker.
 type compactionPass struct {
-	started time.Time             // zero between passes
-	skipped []clusterhealth.Stall // by the last finished pass
+	started time.Time                  // zero between passes
+	skipped []clusterhealth.Suspension // by the last finished pass
 }
 
 func (s *suspensions) recordRetention(now clustertime.Time, metadataCurrent bool) {
@@ -43,13 +43,13 @@ func (s *suspensions) recordRetention(now clustertime.Time, metadataCurrent bool
 
 	switch {
 	case !metadataCurrent:
-		s.retention = clusterhealth.Stall{Phase: clusterhealth.EnforcingRetention, Detail: reasonStaleMetadata}
+		s.retention = clusterhealth.Suspension{Work: "retention", Detail: reasonStaleMetadata}
 	case !now.OK:
-		s.retention = clusterhealth.Stall{Phase: clusterhealth.EnforcingRetention, Detail: reasonNoClusterTime}
+		s.retention = clusterhealth.Suspension{Work: "retention", Detail: reasonNoClusterTime}
 	case !now.Confirmed:
-		s.retention = clusterhealth.Stall{Phase: clusterhealth.ExpiringProducers, Detail: reasonClockSkew}
+		s.retention = clusterhealth.Suspension{Work: "producer expiration", Detail: reasonClockSkew}
 	default:
-		s.retention = clusterhealth.Stall{}
+		s.retention = clusterhealth.Suspension{}
 	}
 }
 
@@ -66,21 +66,21 @@ func (s *suspensions) beginPass(internal bool, now time.Time) {
 	s.passLocked(internal).started = now
 }
 
-func (s *suspensions) endPass(internal bool, skipped []clusterhealth.Stall) {
+func (s *suspensions) endPass(internal bool, skipped []clusterhealth.Suspension) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	*s.passLocked(internal) = compactionPass{skipped: skipped}
 }
 
-func (s *suspensions) list(now time.Time) (all []clusterhealth.Stall) {
+func (s *suspensions) list(now time.Time) (all []clusterhealth.Suspension) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
-	if s.retention.Phase != "" {
+	if s.retention.Work != "" {
 		all = append(all, s.retention)
 	}
 	if s.internal.isOverdue(now) || s.user.isOverdue(now) {
-		all = append(all, clusterhealth.Stall{Phase: clusterhealth.Compacting, Detail: reasonSlowPass})
+		all = append(all, clusterhealth.Suspension{Work: "compaction", Detail: reasonSlowPass})
 	}
 	all = append(all, s.internal.skipped...)
 	return append(all, s.user.skipped...)
@@ -91,6 +91,6 @@ func (p *compactionPass) isOverdue(now time.Time) bool {
 }
 
 // SuspendedWork returns the retention and compaction work that was last skipped or is overdue.
-func (mgr *Manager) SuspendedWork() []clusterhealth.Stall {
+func (mgr *Manager) SuspendedWork() []clusterhealth.Suspension {
 	return mgr.suspended.list(mgr.nodeCtx.Now())
 }

@@ -107,12 +107,12 @@ func (mgr *Manager) recheckCorruptReads() {
 }
 
 // CorruptLogs describes the replicas that are in service although a part of their log is corrupt.
-func (mgr *Manager) CorruptLogs() (all []clusterhealth.Stall) {
+func (mgr *Manager) CorruptLogs() (all []clusterhealth.Condition) {
 	for _, read := range mgr.corruptReads.list() {
-		all = append(all, clusterhealth.Stall{
+		all = append(all, clusterhealth.Condition{
 			RaftGroup: read.ref.RaftGroup,
 			Replica:   read.ref.Replica,
-			Phase:     clusterhealth.CorruptLog,
+			Kind:      clusterhealth.LogCorrupt,
 			MS:        mgr.nodeCtx.Now().Sub(read.since).Milliseconds(),
 			Detail:    fmt.Sprintf("%v; %s", read.cause, salvageRemedy),
 		})

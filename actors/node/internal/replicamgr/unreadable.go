@@ -92,17 +92,17 @@ func (mgr *Manager) raftGroupsByReplica() map[storage.ReplicaID]storage.RaftGrou
 
 // UnreadableLogs describes the replicas whose data currently cannot be read, sorted by replica ID.
 // The Raft group is 0 if the replica is not running.
-func (mgr *Manager) UnreadableLogs() []clusterhealth.Stall {
+func (mgr *Manager) UnreadableLogs() []clusterhealth.Condition {
 	causes := mgr.failedReads.snapshot()
 	if len(causes) == 0 {
 		return nil
 	}
 
-	var all []clusterhealth.Stall
+	var all []clusterhealth.Condition
 	raftGroups := mgr.raftGroupsByReplica()
 	for _, r := range slices.Sorted(maps.Keys(causes)) {
-		all = append(all, clusterhealth.Stall{
-			RaftGroup: raftGroups[r], Replica: r, Phase: clusterhealth.ReadingLog, Detail: causes[r].Error(),
+		all = append(all, clusterhealth.Condition{
+			RaftGroup: raftGroups[r], Replica: r, Kind: clusterhealth.ReadFailing, Detail: causes[r].Error(),
 		})
 	}
 	return all

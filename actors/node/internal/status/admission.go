@@ -68,7 +68,7 @@ func (o *Observer) Rejection() nodehealth.Rejection {
 
 // admissionConditions returns the reason why the node rejects clients, or else the failure of its
 // startup file. A file that does both is one problem.
-func (o *Observer) admissionConditions() []clusterhealth.Stall {
+func (o *Observer) admissionConditions() []clusterhealth.Condition {
 	fileFailure := ""
 	if o.StartupFile != nil {
 		fileFailure = o.StartupFile.Failure()
@@ -78,11 +78,11 @@ func (o *Observer) admissionConditions() []clusterhealth.Stall {
 	switch {
 	case rejection != nil && fileFailure != "":
 		detail := fmt.Sprintf("%v; %s", rejection, fileFailure)
-		return []clusterhealth.Stall{{Phase: clusterhealth.RejectingConns, Detail: detail}}
+		return []clusterhealth.Condition{{Kind: clusterhealth.RejectingClients, Detail: detail}}
 	case rejection != nil:
-		return []clusterhealth.Stall{{Phase: clusterhealth.RejectingConns, Detail: rejection.Error()}}
+		return []clusterhealth.Condition{{Kind: clusterhealth.RejectingClients, Detail: rejection.Error()}}
 	case fileFailure != "":
-		return []clusterhealth.Stall{{Phase: clusterhealth.ApplyingFile, Detail: fileFailure}}
+		return []clusterhealth.Condition{{Kind: clusterhealth.StartupFileFailed, Detail: fileFailure}}
 	}
 	return nil
 }

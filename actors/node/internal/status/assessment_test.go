@@ -72,7 +72,7 @@ func TestAssessmentIsSharedByAllNodes(t *testing.T) {
 		o := newObserverWithPeer(func(context.Context) ([]byte, error) {
 			reports.Add(1)
 			return metadata.Marshal(clusterhealth.Report{
-				Stalls: []clusterhealth.Stall{{Phase: clusterhealth.Compacting}},
+				Conditions: []clusterhealth.Condition{{Kind: clusterhealth.WorkSuspended}},
 			})
 		})
 		for round := range int32(2) {

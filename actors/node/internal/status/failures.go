@@ -25,15 +25,15 @@ func (o *Observer) failureWaits() []activeWait {
 	return slices.Concat(summarizeFailures(unreadable), summarizeFailures(failing))
 }
 
-// summarizeFailures returns one wait for failures of the same phase, or nil if there are none. One
+// summarizeFailures returns one wait for failures of the same kind, or nil if there are none. One
 // file or limit can affect thousands of partitions, and is still one problem.
-func summarizeFailures(failures []clusterhealth.Stall) []activeWait {
+func summarizeFailures(failures []clusterhealth.Condition) []activeWait {
 	if len(failures) == 0 {
 		return nil
 	}
 
 	first := failures[0]
-	wait := activeWait{raftGroup: first.RaftGroup, phase: first.Phase, detail: first.Detail}
+	wait := activeWait{raftGroup: first.RaftGroup, kind: first.Kind, detail: first.Detail}
 	if len(failures) > 1 {
 		wait.detail += fmt.Sprintf(" (and %d more failures on this node)", len(failures)-1)
 	}

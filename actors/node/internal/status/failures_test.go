@@ -15,11 +15,11 @@ import (
 // failingPartitions implements Handlers for partitions whose requests always fail.
 type failingPartitions []storage.RaftGroupID
 
-func (f failingPartitions) PollFailingPartitions(explained map[storage.RaftGroupID]bool) []clusterhealth.Stall {
-	var all []clusterhealth.Stall
+func (f failingPartitions) PollFailingPartitions(explained map[storage.RaftGroupID]bool) []clusterhealth.Condition {
+	var all []clusterhealth.Condition
 	for _, g := range f {
 		if !explained[g] {
-			all = append(all, clusterhealth.Stall{RaftGroup: g, Phase: clusterhealth.FailingRequests, Detail: "bug"})
+			all = append(all, clusterhealth.Condition{RaftGroup: g, Kind: clusterhealth.PartitionErrors, Detail: "bug"})
 		}
 	}
 	return all
@@ -31,10 +31,10 @@ type unreadableLogs struct {
 	raftGroups []storage.RaftGroupID
 }
 
-func (u unreadableLogs) UnreadableLogs() []clusterhealth.Stall {
-	var all []clusterhealth.Stall
+func (u unreadableLogs) UnreadableLogs() []clusterhealth.Condition {
+	var all []clusterhealth.Condition
 	for _, g := range u.raftGroups {
-		all = append(all, clusterhealth.Stall{RaftGroup: g, Phase: clusterhealth.ReadingLog, Detail: "denied"})
+		all = append(all, clusterhealth.Condition{RaftGroup: g, Kind: clusterhealth.ReadFailing, Detail: "denied"})
 	}
 	return all
 }

@@ -43,8 +43,8 @@ func (stubDeps) CaughtUp(storage.RaftGroupID, storage.ReplicaID) bool    { retur
 func (stubDeps) InSync(storage.RaftGroupID, storage.ReplicaID) bool      { return true }
 func (stubDeps) Draining() bool                                          { return false }
 func (stubDeps) Lost() []replicamgr.Loss                                 { return nil }
-func (stubDeps) CorruptLogs() []clusterhealth.Stall                      { return nil }
-func (stubDeps) UnreadableLogs() []clusterhealth.Stall                   { return nil }
+func (stubDeps) CorruptLogs() []clusterhealth.Condition                  { return nil }
+func (stubDeps) UnreadableLogs() []clusterhealth.Condition               { return nil }
 func (stubDeps) SnapshotsRestored() int64                                { return 0 }
 func (stubDeps) Get(storage.RaftGroupID) *replica.Ref                    { return nil }
 func (stubDeps) All() []*replica.Ref                                     { return nil }

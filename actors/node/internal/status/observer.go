@@ -53,8 +53,8 @@ type LeaderTracker interface {
 // ReplicaManager provides the state of the local replicas.
 type ReplicaManager interface {
 	Lost() []replicamgr.Loss
-	CorruptLogs() []clusterhealth.Stall
-	UnreadableLogs() []clusterhealth.Stall
+	CorruptLogs() []clusterhealth.Condition
+	UnreadableLogs() []clusterhealth.Condition
 	// SnapshotsRestored returns the number of snapshots installed since startup.
 	SnapshotsRestored() int64
 }
@@ -90,7 +90,7 @@ type Server interface{ Stats() server.Stats }
 
 // Handlers provides the partitions whose Kafka requests persistently fail.
 type Handlers interface {
-	PollFailingPartitions(explained map[storage.RaftGroupID]bool) []clusterhealth.Stall
+	PollFailingPartitions(explained map[storage.RaftGroupID]bool) []clusterhealth.Condition
 }
 
 // Listeners reports whether a Kafka listener rejects all connections.

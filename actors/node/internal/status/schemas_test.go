@@ -16,7 +16,9 @@ func TestHealthReportsOverdueSchemaWork(t *testing.T) {
 	o.Pools = &poolmon.Monitor{TenantName: func(fairshare.ID) string { return "User:alice" }}
 	o.Registry = stubRegistry{{Pool: "schema_compilation", Running: true, Age: time.Minute}}
 	snap := o.localSnapshot()
-	snap.Reports = map[metadata.NodeID]clusterhealth.Report{o.nodeCtx.ID: {Node: o.nodeCtx.ID, Stalls: o.nodeConditions()}}
+	snap.Reports = map[metadata.NodeID]clusterhealth.Report{
+		o.nodeCtx.ID: {Node: o.nodeCtx.ID, Conditions: o.nodeConditions()},
+	}
 	const want = "a registry request from User:alice is still running in pool schema_compilation"
 	problems := snap.Assess().Problems
 	if !slices.ContainsFunc(problems, func(p clusterhealth.Problem) bool {

@@ -56,7 +56,7 @@ func (t *slowWriteTracker) sample(now time.Time, stages *latency.Recorder) {
 
 // diagnose returns the cause of slow writes, or nil if writes are not slow. stalledFor is the
 // duration of a write that has already stalled or impaired the node, or 0.
-func (t *slowWriteTracker) diagnose(stages *latency.Recorder, stalledFor time.Duration) []clusterhealth.Stall {
+func (t *slowWriteTracker) diagnose(stages *latency.Recorder, stalledFor time.Duration) []clusterhealth.Condition {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.slowSamples < minSlowSamples && stalledFor < slowSyncLatency {
@@ -72,19 +72,19 @@ func (t *slowWriteTracker) diagnose(stages *latency.Recorder, stalledFor time.Du
 	// A write that has not completed is not in the histogram, so it needs its own comparison.
 	if window.IsExplainedByCPU("sync", slowSyncLatency) && stalledFor <= window.CPUDelay(0.99) {
 		lateness := window["timer_lateness"].DurationAt(0.99).Round(time.Millisecond)
-		return []clusterhealth.Stall{{
-			Phase:  clusterhealth.WaitingForCPU,
+		return []clusterhealth.Condition{{
+			Kind:   clusterhealth.CPUStarved,
 			Detail: fmt.Sprintf("timers are up to %s late, so writes take up to %s", lateness, delay),
 		}}
 	}
-	return []clusterhealth.Stall{{
-		Phase:  clusterhealth.WaitingForDisk,
+	return []clusterhealth.Condition{{
+		Kind:   clusterhealth.SlowDisk,
 		Detail: fmt.Sprintf("disk writes take up to %s", delay),
 	}}
 }
 
 // slowWriteCause returns the cause of slow writes on this node, given its other stalls.
-func (o *Observer) slowWriteCause(stalls []clusterhealth.Stall) []clusterhealth.Stall {
+func (o *Observer) slowWriteCause(stalls []clusterhealth.Condition) []clusterhealth.Condition {
 	stalledFor := o.nodeCtx.Health().Local().SlowDiskLatency
 	for _, s := range stalls {
 		if s.Phase == clusterhealth.Syncing {

@@ -9,11 +9,11 @@ import (
 )
 
 func TestSlowWriteTrackerNamesDiskOrCPU(t *testing.T) {
-	const ms, disk, cpu = time.Millisecond, clusterhealth.WaitingForDisk, clusterhealth.WaitingForCPU
+	const ms, disk, cpu = time.Millisecond, clusterhealth.SlowDisk, clusterhealth.CPUStarved
 	for name, c := range map[string]struct {
 		sync, lateness, stalledFor time.Duration
 		recoverAfter               int // samples; 0 if the disk does not recover
-		want                       clusterhealth.Phase
+		want                       clusterhealth.Kind
 	}{
 		"late timers alone":          {sync: 5 * ms, lateness: 200 * ms},
 		"one slow write":             {sync: time.Second, recoverAfter: 2},
@@ -25,7 +25,7 @@ func TestSlowWriteTrackerNamesDiskOrCPU(t *testing.T) {
 	} {
 		var tracker slowWriteTracker
 		var stages latency.Recorder
-		var got clusterhealth.Phase
+		var got clusterhealth.Kind
 		now := time.Unix(1000, 0)
 		for i := range 2 * minSlowSamples {
 			if c.recoverAfter == 0 || i < c.recoverAfter {
@@ -35,7 +35,7 @@ func TestSlowWriteTrackerNamesDiskOrCPU(t *testing.T) {
 			now = now.Add(syncSampleInterval)
 			tracker.sample(now, &stages)
 			for _, s := range tracker.diagnose(&stages, c.stalledFor) {
-				got = s.Phase
+				got = s.Kind
 			}
 		}
 

@@ -20,11 +20,14 @@ import (
 	"github.com/troupe-mq/troupe/storage/diskspace"
 )
 
-// activeWait is an operation that is currently waiting.
+// activeWait is an operation that is currently waiting or failing. It becomes a condition once it
+// has lasted for the stall threshold.
 type activeWait struct {
+	kind      clusterhealth.Kind
 	raftGroup storage.RaftGroupID // 0 is the node itself
 	replica   storage.ReplicaID
-	phase     clusterhealth.Phase
+	phase     clusterhealth.Phase // only for clusterhealth.Waiting
+	work      string              // only for clusterhealth.WorkSuspended
 	detail    string
 }
 
@@ -33,14 +36,14 @@ type activeWait struct {
 type stallTracker struct {
 	mu     sync.Mutex
 	since  map[activeWait]time.Time // the key omits detail
-	stalls []clusterhealth.Stall
+	stalls []clusterhealth.Condition
 }
 
 func (w activeWait) key() activeWait { w.detail = ""; return w }
 
 // update records the current waits. It returns the waits that newly exceed the stall threshold and
 // the stalls that have ended.
-func (t *stallTracker) update(now time.Time, found []activeWait) (started, ended []clusterhealth.Stall) {
+func (t *stallTracker) update(now time.Time, found []activeWait) (started, ended []clusterhealth.Condition) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 
@@ -55,24 +58,24 @@ func (t *stallTracker) update(now time.Time, found []activeWait) (started, ended
 		since[f.key()] = start
 
 		if ms := now.Sub(start).Milliseconds(); ms >= clusterhealth.StallThresholdMS {
-			t.stalls = append(t.stalls, clusterhealth.Stall{
-				RaftGroup: f.raftGroup, Replica: f.replica, Phase: f.phase, MS: ms, Detail: f.detail,
+			t.stalls = append(t.stalls, clusterhealth.Condition{
+				Kind: f.kind, Phase: f.phase, RaftGroup: f.raftGroup, Replica: f.replica, MS: ms, Detail: f.detail,
 			})
 		}
 	}
 	t.since = since
 
-	slices.SortFunc(t.stalls, func(a, b clusterhealth.Stall) int {
-		return cmp.Or(cmp.Compare(a.RaftGroup, b.RaftGroup), cmp.Compare(a.Phase, b.Phase))
+	slices.SortStableFunc(t.stalls, func(a, b clusterhealth.Condition) int {
+		return cmp.Or(cmp.Compare(a.RaftGroup, b.RaftGroup), cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Phase, b.Phase))
 	})
 	return subtractStalls(t.stalls, before), subtractStalls(before, t.stalls)
 }
 
 // subtractStalls returns the elements of all that are not in others. It runs in linear time,
 // because every partition may stall after quorum loss.
-func subtractStalls(all, others []clusterhealth.Stall) (remaining []clusterhealth.Stall) {
-	key := func(x clusterhealth.Stall) activeWait {
-		return activeWait{raftGroup: x.RaftGroup, replica: x.Replica, phase: x.Phase}
+func subtractStalls(all, others []clusterhealth.Condition) (remaining []clusterhealth.Condition) {
+	key := func(x clusterhealth.Condition) activeWait {
+		return activeWait{kind: x.Kind, phase: x.Phase, raftGroup: x.RaftGroup, replica: x.Replica}
 	}
 	excluded := make(map[activeWait]bool, len(others))
 	for _, x := range others {
@@ -88,7 +91,7 @@ func subtractStalls(all, others []clusterhealth.Stall) (remaining []clusterhealt
 }
 
 // list returns the current stalls.
-func (t *stallTracker) list() []clusterhealth.Stall {
+func (t *stallTracker) list() []clusterhealth.Condition {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return slices.Clone(t.stalls)
@@ -119,28 +122,33 @@ func (o *Observer) activeWaits() (found []activeWait) {
 		}
 
 		v := r.View()
-		w := activeWait{raftGroup: r.RaftGroup, replica: r.Replica}
+		w := activeWait{kind: clusterhealth.Waiting, raftGroup: r.RaftGroup, replica: r.Replica}
 		switch {
 		case v.Role == replica.Candidate && v.Leader == r.Replica:
 			w.phase = clusterhealth.BecomingLeader
-			w.detail = o.describeMissingQuorum(image.RaftGroup(r.RaftGroup))
 		case v.Role == replica.Leader || v.Leader != 0:
 			return
+		case o.lacksQuorum(image.RaftGroup(r.RaftGroup)):
+			w.phase = clusterhealth.NoQuorum
 		default:
 			w.phase = clusterhealth.Electing
-			w.detail = o.describeMissingQuorum(image.RaftGroup(r.RaftGroup))
-			if w.detail != "" {
-				w.phase = clusterhealth.NoQuorum
-			}
 		}
+
+		w.detail = o.describeMissingQuorum(image.RaftGroup(r.RaftGroup))
 		found = append(found, w)
 	})
 
 	if o.Writer.CommitElapsed() > stallCheckInterval {
-		found = append(found, activeWait{phase: clusterhealth.Syncing,
-			detail: "a group commit is waiting for the disk"})
+		found = append(found, activeWait{
+			kind: clusterhealth.Waiting, phase: clusterhealth.Syncing, detail: "a group commit is waiting for the disk",
+		})
 	}
 	return slices.Concat(found, o.tieringWaits(), o.failureWaits())
+}
+
+// lacksQuorum reports whether p exists, and no majority of its voters can vote.
+func (o *Observer) lacksQuorum(p *metadata.Partition) bool {
+	return p != nil && len(votersBlockingQuorum(p, o.canVote)) > 0
 }
 
 // describeMissingQuorum describes the unavailable voters of a partition, or returns "" if a
@@ -169,9 +177,11 @@ func (o *Observer) buildReport(ctx context.Context) clusterhealth.Report {
 		Draining: o.Leaders.Draining(),
 		DiskUsed: usage.Disk,
 		DiskFree: usage.Free,
-		Stalls:   slices.Concat(o.stalls.list(), o.nodeConditions(), o.suspendedWork(), o.ReplicaMgr.CorruptLogs()),
 	}
-	r.Stalls = append(r.Stalls, o.slowWriteCause(r.Stalls)...)
+
+	stalls := o.stalls.list()
+	r.AddConditions(slices.Concat(
+		stalls, o.slowWriteCause(stalls), o.nodeConditions(), o.suspendedWork(), o.ReplicaMgr.CorruptLogs())...)
 
 	for _, e := range storage.QuarantinedStores(o.Disk) {
 		r.QuarantinedStores = append(r.QuarantinedStores, clusterhealth.QuarantinedStore{
@@ -213,24 +223,25 @@ func (o *Observer) buildReport(ctx context.Context) clusterhealth.Report {
 }
 
 // nodeConditions returns the problems that affect this node as a whole.
-func (o *Observer) nodeConditions() (all []clusterhealth.Stall) {
+func (o *Observer) nodeConditions() (all []clusterhealth.Condition) {
 	for _, p := range o.Pools.Statuses() {
 		if p.IsNearlyFull() {
-			all = append(all, clusterhealth.Stall{Phase: clusterhealth.PoolFilling, Detail: p.String()})
+			all = append(all, clusterhealth.Condition{Kind: clusterhealth.PoolNearlyFull, Detail: p.String()})
 		}
 	}
 
 	for _, j := range o.Registry.OverdueSchemaWork() {
-		all = append(all, clusterhealth.Stall{
-			Phase: clusterhealth.CheckingSchemas, MS: j.Age.Milliseconds(), Detail: j.Describe(o.Pools.TenantName(j.Tenant)),
+		all = append(all, clusterhealth.Condition{
+			Kind: clusterhealth.SchemaWorkOverdue, MS: j.Age.Milliseconds(),
+			Detail: j.Describe(o.Pools.TenantName(j.Tenant)),
 		})
 	}
 
 	if s := o.Backups.Stats(); s.Enabled && s.Error != "" {
-		all = append(all, clusterhealth.Stall{Phase: clusterhealth.BackupFailed, MS: s.AgeMS, Detail: s.Error})
+		all = append(all, clusterhealth.Condition{Kind: clusterhealth.BackupFailing, MS: s.AgeMS, Detail: s.Error})
 	} else if len(s.Omitted) > 0 {
-		all = append(all, clusterhealth.Stall{
-			Phase: clusterhealth.BackupOmitting, Detail: backup.DescribeOmissions(s.Omitted),
+		all = append(all, clusterhealth.Condition{
+			Kind: clusterhealth.BackupPartial, Detail: backup.DescribeOmissions(s.Omitted),
 		})
 	}
 	all = append(all, o.admissionConditions()...)
@@ -238,18 +249,18 @@ func (o *Observer) nodeConditions() (all []clusterhealth.Stall) {
 	local := o.nodeCtx.Health().Local()
 
 	// admissionConditions has already reported a rejection of clients, with its specific cause.
-	if local.State == nodehealth.Impaired && !local.OnlyRejectsClients() {
-		all = append(all, clusterhealth.Stall{Phase: clusterhealth.Impaired, Detail: local.Cause})
+	if local.State == nodehealth.Impaired && !local.OnlyRejectsClients {
+		all = append(all, clusterhealth.Condition{Kind: clusterhealth.NodeImpaired, Detail: local.Cause})
 	}
 
 	if o.Space.LocalLevel() != diskspace.OK {
-		all = append(all, clusterhealth.Stall{
-			Phase:  clusterhealth.OutOfSpace,
+		all = append(all, clusterhealth.Condition{
+			Kind:   clusterhealth.DiskLow,
 			Detail: fmt.Sprintf("%d MiB free is below the reserve, so the node rejects writes", o.Space.Free()>>20),
 		})
 	}
 	if local.State == nodehealth.Stale {
-		all = append(all, clusterhealth.Stall{Phase: clusterhealth.Fenced, Detail: local.Cause})
+		all = append(all, clusterhealth.Condition{Kind: clusterhealth.NodeFenced, Detail: local.Cause})
 	}
 	return all
 }

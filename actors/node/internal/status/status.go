@@ -60,7 +60,7 @@ func (o *Observer) Status() Status {
 		}
 		if v.Leader == 0 {
 			s.Leaderless++
-			if o.describeMissingQuorum(image.RaftGroup(r.RaftGroup)) == "" {
+			if !o.lacksQuorum(image.RaftGroup(r.RaftGroup)) {
 				s.LeaderlessWithQuorum++
 			}
 		} else if o.isCatchingUp(r, v) {
@@ -134,7 +134,7 @@ func (o *Observer) hasOverdueElection() (overdue bool) {
 
 		// The absolute value keeps a backward step of the clock from extending the period.
 		isRecent := now.Sub(r.LeaderLostAt()).Abs() < electionGracePeriod
-		if !isRecent && o.describeMissingQuorum(image.RaftGroup(r.RaftGroup)) == "" {
+		if !isRecent && !o.lacksQuorum(image.RaftGroup(r.RaftGroup)) {
 			overdue = true
 		}
 	})
@@ -157,7 +157,7 @@ func (o *Observer) checkRebuilt() error {
 			return
 		}
 		lost++
-		if o.describeMissingQuorum(p) == "" {
+		if !o.lacksQuorum(p) {
 			rebuilding++
 		}
 	})

@@ -62,7 +62,7 @@ func TestRejectedClientsFailReadinessAndAreReported(t *testing.T) {
 		if got := fmt.Sprint(o.CheckReady()); got != test.readiness {
 			t.Errorf("%s: got readiness %q, want %q", name, got, test.readiness)
 		}
-		want := clusterhealth.Stall{Phase: clusterhealth.RejectingConns, Detail: test.detail}
+		want := clusterhealth.Condition{Kind: clusterhealth.RejectingClients, Detail: test.detail}
 		if got := o.nodeConditions(); len(got) != 1 || got[0] != want {
 			t.Errorf("%s: got conditions %v, want %v", name, got, want)
 		}
@@ -76,7 +76,7 @@ func TestFailedStartupFileIsReportedWhileNodeServes(t *testing.T) {
 	o := newJoinedObserver()
 	o.StartupFile = stubStartupFile{failure: "bad topic"}
 
-	want := clusterhealth.Stall{Phase: clusterhealth.ApplyingFile, Detail: "bad topic"}
+	want := clusterhealth.Condition{Kind: clusterhealth.StartupFileFailed, Detail: "bad topic"}
 	if got := o.nodeConditions(); len(got) != 1 || got[0] != want {
 		t.Errorf("got conditions %v, want %v", got, want)
 	}

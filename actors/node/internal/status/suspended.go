@@ -9,9 +9,9 @@ import (
 
 // BackgroundWorker is a component whose work can be suspended without failing a request.
 type BackgroundWorker interface {
-	// SuspendedWork returns the suspended or overdue work, with the reason in Detail. The Observer
-	// measures the duration. It must not block.
-	SuspendedWork() []clusterhealth.Stall
+	// SuspendedWork returns the suspended or overdue work. The Observer measures the duration. It must
+	// not block.
+	SuspendedWork() []clusterhealth.Suspension
 }
 
 // trackSuspendedWork polls the background workers.
@@ -19,7 +19,10 @@ func (o *Observer) trackSuspendedWork(now time.Time) {
 	var found []activeWait
 	for _, w := range o.Workers {
 		for _, s := range w.SuspendedWork() {
-			found = append(found, activeWait{raftGroup: s.RaftGroup, phase: s.Phase, detail: s.Detail})
+			found = append(found, activeWait{
+				kind: clusterhealth.WorkSuspended, raftGroup: s.RaftGroup, work: s.Work,
+				detail: s.Work + ": " + s.Detail,
+			})
 		}
 	}
 	o.suspended.update(now, found)
@@ -27,18 +30,17 @@ func (o *Observer) trackSuspendedWork(now time.Time) {
 
 // suspendedWork returns the work that has been suspended for the stall threshold. Of the partitions
 // that share a reason, it returns the first, with their number.
-func (o *Observer) suspendedWork() (all []clusterhealth.Stall) {
-	reasonOf := func(s clusterhealth.Stall) activeWait { return activeWait{phase: s.Phase, detail: s.Detail} }
-	counts := make(map[activeWait]int)
+func (o *Observer) suspendedWork() (all []clusterhealth.Condition) {
+	counts := make(map[string]int)
 	for _, s := range o.suspended.list() {
-		counts[reasonOf(s)]++
-		if counts[reasonOf(s)] == 1 {
+		counts[s.Detail]++
+		if counts[s.Detail] == 1 {
 			all = append(all, s)
 		}
 	}
 
 	for i, s := range all {
-		if n := counts[reasonOf(s)]; n > 1 {
+		if n := counts[s.Detail]; n > 1 {
 			all[i].Detail += fmt.Sprintf(" (%d partitions)", n)
 		}
 	}

@@ -12,9 +12,9 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-type suspendedWorker []clusterhealth.Stall
+type suspendedWorker []clusterhealth.Suspension
 
-func (w suspendedWorker) SuspendedWork() []clusterhealth.Stall { return w }
+func (w suspendedWorker) SuspendedWork() []clusterhealth.Suspension { return w }
 
 func TestHealthListsSuspendedWorkByReason(t *testing.T) {
 	o := newTestObserver(actors.Goroutines{}, funcTransport{}, stubDeps{})
@@ -37,10 +37,10 @@ func TestHealthListsSuspendedWorkByReason(t *testing.T) {
 		}
 	}
 	o.Workers = []BackgroundWorker{suspendedWorker{
-		{Phase: clusterhealth.EnforcingRetention, Detail: "no time"},
-		{RaftGroup: 256, Phase: clusterhealth.Compacting, Detail: "no space"},
-		{RaftGroup: 257, Phase: clusterhealth.Compacting, Detail: "backup"},
-		{RaftGroup: 258, Phase: clusterhealth.Compacting, Detail: "no space"},
+		{Work: "retention", Detail: "no time"},
+		{RaftGroup: 256, Work: "compaction", Detail: "no space"},
+		{RaftGroup: 257, Work: "compaction", Detail: "backup"},
+		{RaftGroup: 258, Work: "compaction", Detail: "no space"},
 	}}
 	expectAt(0)
 	expectAt(4)

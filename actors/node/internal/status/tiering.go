@@ -29,23 +29,23 @@ func (o *Observer) tieringStats() TieringStats {
 func (o *Observer) tieringWaits() (found []activeWait) {
 	s := o.tieringStats()
 	if s.BucketErr != nil {
-		found = append(found, activeWait{phase: clusterhealth.Archiving, detail: s.BucketErr.Error()})
+		found = append(found, activeWait{kind: clusterhealth.UploadStalled, detail: s.BucketErr.Error()})
 	}
 	if s.AwaitsOwnership {
 		found = append(found, activeWait{
-			phase:  clusterhealth.ClaimingBucket,
+			kind:   clusterhealth.OwnershipPending,
 			detail: "the cluster is checking that no copy of it uses the object store",
 		})
 	}
 
 	for id, p := range s.Partitions {
 		if p.Err != nil {
-			found = append(found, activeWait{raftGroup: id, phase: clusterhealth.Archiving, detail: p.Err.Error()})
+			found = append(found, activeWait{raftGroup: id, kind: clusterhealth.UploadStalled, detail: p.Err.Error()})
 		}
 	}
 
 	for _, f := range s.Cache.Failing {
-		w := activeWait{raftGroup: o.uploaderOf(f.Key), phase: clusterhealth.ReadingRemote, detail: f.Err.Error()}
+		w := activeWait{raftGroup: o.uploaderOf(f.Key), kind: clusterhealth.RemoteReadFailing, detail: f.Err.Error()}
 		if !slices.Contains(found, w) { // Several blocks of an object can fail.
 			found = append(found, w)
 		}
