@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/troupe-mq/troupe/actors/broker"
+	"github.com/troupe-mq/troupe/actors/broker/registryhook"
 	"github.com/troupe-mq/troupe/storage/memory"
 )
 
@@ -109,4 +110,36 @@ func TestConsolePrefersFirstEncryptedSASLListener(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestRegistryAcceptsItsAdvertisedHost(t *testing.T) {
+	b := startSingleBroker(t, memory.New(), func(c *broker.Config) {
+		hooksOf(c).Registry = registryhook.New("127.0.0.1:0")
+		hooksOf(c).Registry.AdvertisedURL = "http://schemas.example:8081"
+	})
+	defer stopBrokers(t, b)
+
+	for host, wantDenied := range map[string]bool{"schemas.example:8081": false, "rebound.example:8081": true} {
+		status := requestRegistry(t, b, func(r *http.Request) { r.Host = host })
+		if denied := status == http.StatusForbidden; denied != wantDenied {
+			t.Errorf("Host %s: got status %d, want denied = %t", host, status, wantDenied)
+		}
+	}
+}
+
+// requestRegistry sends an anonymous request to the schema registry and returns the status.
+func requestRegistry(t *testing.T, b *broker.Broker, change func(*http.Request)) int {
+	t.Helper()
+	r, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+b.RegistryAddress()+"/subjects", nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	change(r)
+
+	resp, err := (&http.Transport{DisableKeepAlives: true}).RoundTrip(r)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer resp.Body.Close()
+	return resp.StatusCode
 }

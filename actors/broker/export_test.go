@@ -16,6 +16,9 @@ func (b *Broker) DialAsPeer(ctx context.Context, address string) (net.Conn, erro
 // ConsoleLoginAddress returns the advertised address of the listener for console logins.
 func (b *Broker) ConsoleLoginAddress() string { return b.selectSASLListener().Brokers[0] }
 
+// RegistryAddress returns the bound address of the schema registry.
+func (b *Broker) RegistryAddress() string { return b.registry.Address().String() }
+
 // AddUnreachableReplica gives a topic on a single-node cluster a second replica that never joins the ISR.
 func (b *Broker) AddUnreachableReplica(ctx context.Context, topic string) error {
 	node := metadata.Node{ID: 2, Incarnation: 2, Features: metadata.Features}

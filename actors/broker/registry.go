@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"crypto/tls"
 	"net"
+	"net/url"
 
 	"github.com/troupe-mq/troupe/actors/schemaregistry/host"
 	"github.com/troupe-mq/troupe/actors/transport"
@@ -28,8 +29,8 @@ func (b *Broker) bindRegistry() (err error) {
 	if o.HTTPS {
 		b.nodeConfig.HTTPS = true
 	}
-	url := b.advertisedURL(b.registry, o.HTTPS)
-	b.nodeConfig.Registry = host.Config{URL: cmp.Or(o.AdvertisedURL, url), New: o.NewService}
+	defaultURL := b.advertisedURL(b.registry, o.HTTPS)
+	b.nodeConfig.Registry = host.Config{URL: cmp.Or(o.AdvertisedURL, defaultURL), New: o.NewService}
 	return nil
 }
 
@@ -59,6 +60,9 @@ func (b *Broker) serveRegistry() error {
 	o := b.gateOptions()
 	o.TokenOptional = true // Applications do not have the admin token.
 	o.Tokens = b.node.Security().Web()
+	if advertised, err := url.Parse(b.nodeConfig.Registry.URL); err == nil {
+		o.HostAliases = append(o.HostAliases, advertised.Hostname())
+	}
 	g := httpauth.New(o)
 
 	handler := b.hooks.Registry.NewHandler(b.node.Registry(), g)

@@ -28,7 +28,7 @@ func (g *Gate) AuthenticateClient(r *http.Request) (Caller, *Denial) {
 
 	v, denial := g.identifyClient(r)
 	if denial == nil && !v.IsAdmin && v.Principal == authz.Anonymous {
-		denial = g.checkDNSRebinding(r)
+		denial = g.checkAnonymousClient(r)
 	}
 
 	if denial == nil {
@@ -36,6 +36,17 @@ func (g *Gate) AuthenticateClient(r *http.Request) (Caller, *Denial) {
 	}
 	SetAuditCaller(r, v)
 	return v, denial
+}
+
+// checkAnonymousClient denies requests that a website can send by DNS rebinding. A browser adds an
+// Origin header to every change, so its changes are recognizable even if they are remote, as they
+// are from a container's host. Applications send no Origin, and can use any service name.
+func (g *Gate) checkAnonymousClient(r *http.Request) *Denial {
+	isBrowserChange := r.Method != http.MethodGet && r.Header.Get("Origin") != ""
+	if isBrowserChange {
+		return g.checkHost(r)
+	}
+	return g.checkDNSRebinding(r)
 }
 
 // identifyClient is like Authenticate, but also accepts delegation tokens and OAuth tokens.

@@ -43,6 +43,39 @@ func TestAuthenticateClient(t *testing.T) {
 	}
 }
 
+// A container's host is remote, so DNS rebinding must also be detected in remote requests.
+func TestAuthenticateClientChecksHostOfRemoteBrowser(t *testing.T) {
+	g := New(Options{HostAliases: []string{"kafka-1.example"}})
+	for _, c := range []struct {
+		name, method, url string
+		fromBrowser       bool
+		wantDenied        bool
+	}{
+		{name: "rebound POST", method: "POST", url: "http://rebound.example:8081", fromBrowser: true, wantDenied: true},
+		{name: "rebound PUT", method: "PUT", url: "http://rebound.example", fromBrowser: true, wantDenied: true},
+		{name: "rebound DELETE", method: "DELETE", url: "http://rebound.example", fromBrowser: true, wantDenied: true},
+		{name: "application with a service name", method: "POST", url: "http://schema-registry:8081"},
+		{name: "localhost", method: "POST", url: "http://localhost:8081", fromBrowser: true},
+		{name: "IP address", method: "POST", url: "http://192.0.2.9:8081", fromBrowser: true},
+		{name: "advertised name", method: "POST", url: "http://kafka-1.example:8081", fromBrowser: true},
+		{name: "TLS", method: "POST", url: "https://other.example", fromBrowser: true},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := httptest.NewRequest(c.method, c.url+"/subjects/orders-value", nil)
+			r.RemoteAddr = "172.17.0.1:1"
+			if c.fromBrowser {
+				r.Header.Set("Origin", c.url)
+			}
+
+			_, denial := g.AuthenticateClient(r)
+
+			if denied := denial != nil; denied != c.wantDenied {
+				t.Errorf("got denial %v, want denied = %t", denial, c.wantDenied)
+			}
+		})
+	}
+}
+
 func TestBearerCallerHasGroups(t *testing.T) {
 	r := httptest.NewRequest("GET", "https://localhost/subjects", nil)
 	r.Header.Set("Authorization", "Bearer ey.a.b")

@@ -308,11 +308,19 @@ func (g *Gate) RequireLocalDescribe(next http.HandlerFunc) http.HandlerFunc {
 // resolves its own name to this machine could otherwise read unauthenticated responses through a
 // local browser.
 //
-// TLS requests are safe because the certificate authenticates the name, and browsers always send a
-// Host. Remote requests are allowed because they are indistinguishable from scrapes that use a
-// service name.
+// Remote requests are allowed because they are indistinguishable from scrapes that use a service
+// name.
 func (g *Gate) checkDNSRebinding(r *http.Request) *Denial {
-	if r.TLS != nil || !isLoopbackRequest(r) || r.Host == "" || isLocalHostName(r.Host, g.options.HostAliases...) {
+	if !isLoopbackRequest(r) {
+		return nil
+	}
+	return g.checkHost(r)
+}
+
+// checkHost denies a plaintext request whose Host header does not name this node. TLS requests
+// are safe because the certificate authenticates the name, and browsers always send a Host.
+func (g *Gate) checkHost(r *http.Request) *Denial {
+	if r.TLS != nil || r.Host == "" || isLocalHostName(r.Host, g.options.HostAliases...) {
 		return nil
 	}
 	return newDenial(http.StatusForbidden, "invalid Host header: %s is not a name or address of this node", r.Host)
