@@ -70,6 +70,57 @@ func TestLoopbackListenerDoesNotOpenHTTPToRemoteCallers(t *testing.T) {
 	}
 }
 
+// Migrated Kafka configurations often have a private PLAINTEXT listener with an anonymous super user.
+func TestPrivateListenerDoesNotOpenHTTPToRemoteCallers(t *testing.T) {
+	for _, c := range []struct {
+		name           string
+		allowAnonymous bool
+		wantRemote     int
+	}{
+		{name: "default", wantRemote: http.StatusUnauthorized},
+		{name: "opt-out", allowAnonymous: true, wantRemote: http.StatusOK},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			b, _ := startSecuredBroker(t, func(config *broker.Config) {
+				config.Listeners = append(config.Listeners, broker.Listener{Name: "PLAINTEXT", Listen: ":0"})
+				config.Settings["super.users"] = "User:admin;User:ANONYMOUS"
+				config.Insecure = true
+				config.HTTPS = true
+				config.Console = broker.ConsoleOpen
+				config.AllowAnonymousHTTP = c.allowAnonymous
+				hooksOf(config).Registry = registryhook.New("127.0.0.1:0")
+			})
+
+			// A proxied request counts as remote.
+			const header, client = "X-Forwarded-For", "192.0.2.1"
+			for _, path := range []string{"/metrics", "/admin/connections", "/console/", "/console/topics"} {
+				if got, _ := getFromHost(t, b, "127.0.0.1", "", path); got != http.StatusOK {
+					t.Errorf("local request for %s: got status %d, want 200", path, got)
+				}
+				if got, _ := getFromHost(t, b, "127.0.0.1", "", path, header, client); got != c.wantRemote {
+					t.Errorf("remote request for %s: got status %d, want %d", path, got, c.wantRemote)
+				}
+			}
+
+			got := requestRegistry(t, b, func(r *http.Request) { r.Header.Set(header, client) })
+			if got != c.wantRemote {
+				t.Errorf("remote registry request: got status %d, want %d", got, c.wantRemote)
+			}
+		})
+	}
+}
+
+func TestAllowAnonymousHTTPNeedsAnonymousListener(t *testing.T) {
+	b, _ := startSecuredBroker(t, func(c *broker.Config) {
+		c.Settings["super.users"] = "User:admin;User:ANONYMOUS"
+		c.AllowAnonymousHTTP = true
+	})
+
+	if got, _ := getAsUser(t, b, "", "", "/admin/node"); got != http.StatusUnauthorized {
+		t.Errorf("got status %d, want 401", got)
+	}
+}
+
 // A cached console session must not reconnect with a mechanism that no longer has its password.
 func TestConsoleSessionFollowsCredentialChanges(t *testing.T) {
 	b, options := startSecuredBroker(t, func(c *broker.Config) {

@@ -163,7 +163,7 @@ func (b *Broker) startHTTP() (err error) {
 
 // gateOptions returns the access control settings that the HTTP servers share.
 func (b *Broker) gateOptions() httpauth.Options {
-	local, remote := b.anonymousKafkaAccess()
+	local, remote := b.anonymousHTTPAccess()
 	return httpauth.Options{
 		Token:       b.config.AdminToken,
 		Access:      b.node.Authorizer,
@@ -191,16 +191,24 @@ func (b *Broker) failOnPanic(next http.Handler) http.Handler {
 	})
 }
 
-// anonymousKafkaAccess reports whether any Kafka listener accepts anonymous clients from this
-// machine and from other machines.
-func (b *Broker) anonymousKafkaAccess() (local, remote bool) {
+// anonymousHTTPAccess reports whether the Kafka listeners' security permits anonymous HTTP requests
+// from this machine and from other machines.
+func (b *Broker) anonymousHTTPAccess() (local, remote bool) {
+	var hasSecuredListener, hasExternalOpenListener bool
 	for _, l := range b.node.Addresses().Listeners {
-		if !b.node.Security().Listener(l.Name).RequiresAuthentication() {
-			local = true
-			remote = remote || !startup.IsLoopback(l.Listen)
+		if b.node.Security().Listener(l.Name).RequiresAuthentication() {
+			hasSecuredListener = true
+			continue
 		}
+
+		local = true
+		hasExternalOpenListener = hasExternalOpenListener || !startup.IsLoopback(l.Listen)
 	}
-	return local, remote
+
+	// Beside a secured listener, an open listener is usually private. Its address does not show that,
+	// because a firewall or a container's port mapping can restrict it.
+	isOpenToAll := hasExternalOpenListener && !hasSecuredListener
+	return local, local && (isOpenToAll || b.config.AllowAnonymousHTTP)
 }
 
 // watchHTTPServer shuts the broker down gracefully if s fails.

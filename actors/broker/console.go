@@ -22,7 +22,8 @@ const (
 	// ConsoleAuto allows access from the local machine and by users who authenticate over TLS.
 	ConsoleAuto = "auto"
 	// ConsoleOpen also allows anonymous remote access, provided that the node has an externally
-	// reachable PLAINTEXT Kafka listener and no admin token.
+	// reachable PLAINTEXT Kafka listener and no admin token. If another listener requires
+	// authentication, it also needs Config.AllowAnonymousHTTP.
 	ConsoleOpen = "true"
 	ConsoleOff  = "false" // disables the console
 )
@@ -51,7 +52,8 @@ func (b *Broker) openConsole(g *httpauth.Gate) http.Handler {
 	o.SASLListener = b.selectSASLListener()
 
 	listener := b.selectPlaintextListener(true)
-	open := c.Console == ConsoleOpen && listener != nil && c.AdminToken == ""
+	_, allowsRemote := b.anonymousHTTPAccess()
+	open := c.Console == ConsoleOpen && allowsRemote && listener != nil && c.AdminToken == ""
 	if !open { // Otherwise, remote users must get only the access that a public listener provides.
 		listener = b.selectPlaintextListener(false)
 	}
@@ -63,7 +65,8 @@ func (b *Broker) openConsole(g *httpauth.Gate) http.Handler {
 
 	if !open && c.Console == ConsoleOpen {
 		c.Logger.Warn("remote console access requires authentication over TLS despite console.enabled=true, " +
-			"because admin.token is set or no PLAINTEXT listener is externally reachable; " +
+			"because admin.token is set, no PLAINTEXT listener is externally reachable, or another " +
+			"listener requires authentication and http.allow.anonymous is false; " +
 			"set http.listen to an https:// address")
 	}
 

@@ -290,6 +290,7 @@ func brokerConfig(c *config.Config, log *slog.Logger) broker.Config {
 		HTTPS:                 c.HTTPS,
 		Prometheus:            c.Prometheus,
 		AdminToken:            c.AdminToken,
+		AllowAnonymousHTTP:    c.AllowAnonymousHTTP,
 		Console:               c.Console,
 		PublicMetrics:         c.Telemetry.AllowAnonymous,
 		StopTimeout:           c.ShutdownTimeout,

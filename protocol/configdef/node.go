@@ -23,6 +23,7 @@ var nodeSettings = map[string]Visibility{
 	"disk.scrub.bytes.per.second":          Public,
 	"disk.scrub.interval":                  Public,
 	"disk.slow.sync.threshold":             Public,
+	"http.allow.anonymous":                 Public,
 	"http.listen":                          Private,
 	"join":                                 Private,
 	"log.format":                           Public,

@@ -72,6 +72,7 @@ const remoteAccessHelp = `To access the console remotely, use one of these optio
 - Set http.listen to an https:// address and log in.
 - Use a reverse proxy on the node's machine and log in at ` + loginPath + ` (below its path prefix, if any).
 - If Kafka clients do not authenticate and admin.token is not set, set console.enabled=true to allow anonymous access.
+  If only some Kafka clients authenticate, also set http.allow.anonymous=true.
 `
 
 // asLocalRequest is like withAliasAsLocalhost but also sets a loopback source address.

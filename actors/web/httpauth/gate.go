@@ -197,8 +197,9 @@ func (g *Gate) identifyCaller(r *http.Request) (Caller, *Denial) {
 				"TROUPE_ADMIN_TOKEN, or as the password of the user %s", tokenUser)
 	case g.rejectsAnonymous(r):
 		return v, newDenial(http.StatusUnauthorized,
-			"authentication required, because no Kafka listener accepts anonymous remote clients; "+
-				"log in as a Kafka user")
+			"authentication required, because a Kafka listener requires it or none is externally reachable; "+
+				"log in as a Kafka user, or set http.allow.anonymous to true on this node "+
+				"(TROUPE_HTTP_ALLOW_ANONYMOUS=true)")
 	}
 
 	return v, nil

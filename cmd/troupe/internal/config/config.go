@@ -70,6 +70,7 @@ type Config struct {
 	BulkListen, BulkAdvertised       string
 	HTTPListen                       string
 	HTTPS                            bool // serve HTTPListen over TLS
+	AllowAnonymousHTTP               bool // http.allow.anonymous
 	// allow externally reachable listeners without authentication
 	Insecure               bool
 	AdminToken             string   // empty if no token is configured
@@ -163,6 +164,7 @@ func (r *resolver) resolve() *Config {
 
 	c.AdminToken = v["admin.token"]
 	c.Insecure = v["security.insecure"] == "true"
+	c.AllowAnonymousHTTP = v["http.allow.anonymous"] == "true"
 	c.Console = v["console.enabled"]
 
 	if address := v["console.prometheus.url"]; address != "" {

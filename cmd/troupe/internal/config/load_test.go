@@ -20,7 +20,7 @@ var nonDefaultValues = map[string]string{
 	"peer.tls.stage": "offered", "security.insecure": "true", "console.enabled": "false", "disk.scrub.interval": "5m",
 	"disk.scrub.bytes.per.second": "1", "rebuild.bytes.per.second": "1",
 	"bootstrap.enabled": "false", "disk.auto.replace.enabled": "true",
-	"disk.erasure.deadline": "1m", "disk.extents.enabled": "false",
+	"disk.erasure.deadline": "1m", "disk.extents.enabled": "false", "http.allow.anonymous": "true",
 	"trace.buffer.enabled":    "true",
 	"metrics.allow.anonymous": "true", "metrics.partitions": "topics", "otlp.endpoint": "http://h:4317",
 	"schema.registry.advertised.url": "https://r", "console.prometheus.url": "https://p",

@@ -109,10 +109,16 @@ var Settings = []Setting{
 			"restricted to local clients, and changes to local or authenticated clients. Use " +
 			"https://host:port to enable TLS with ssl.keystore.location or " +
 			"listener.name.https.ssl.keystore.location."},
+	{Name: "http.allow.anonymous", Group: "Network", Default: "false",
+		Doc: "Accept anonymous requests from other machines in the admin API and the schema registry if " +
+			"any Kafka listener accepts anonymous clients. They have the permissions of User:ANONYMOUS. If " +
+			"false, they are accepted only if no listener requires authentication and one is externally reachable.",
+		validate: oneOf("true", "false"), ignoreCase: true},
 	{Name: "console.enabled", Group: "Network", Default: "auto",
 		Doc: "Access to the web console at http.listen. auto allows local browsers and users " +
 			"who log in over TLS. true also allows anonymous remote access if remote Kafka " +
-			"clients can connect without authentication and admin.token is empty. false disables the console.",
+			"clients can connect without authentication and admin.token is empty; if another listener " +
+			"requires authentication, also set http.allow.anonymous. false disables the console.",
 		validate: oneOf("auto", "true", "false"), ignoreCase: true},
 	{Name: "console.prometheus.url", Group: "Network",
 		Doc: "URL of the Prometheus server that the console queries for dashboards and alerts, such as " +
