@@ -27,7 +27,8 @@ type Config struct {
 	Control, Bulk Endpoint
 	// Insecure allows externally reachable listeners without authentication, like security.insecure.
 	// Otherwise, Start rejects them if DataDir is new, and logs a warning if it is not. Control and Bulk
-	// are never authenticated: any host that connects to them can read and modify all data.
+	// are never authenticated: any host that connects to them can read and modify all data. Unless
+	// Insecure is set, a single node with authentication or ACLs therefore rejects their connections.
 	Insecure bool
 	// Peers are the initial members of the cluster by node ID, including this node. If Peers and Join
 	// are empty, the broker forms a single-node cluster.

@@ -14,6 +14,8 @@ import (
 	"github.com/troupe-mq/troupe/actors/broker/startup"
 	"github.com/troupe-mq/troupe/actors/monitoring/logqueue"
 	"github.com/troupe-mq/troupe/actors/node"
+	"github.com/troupe-mq/troupe/actors/security/certs"
+	"github.com/troupe-mq/troupe/protocol/configdef"
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/diskspace"
 )
@@ -119,6 +121,70 @@ func TestConfigRejectsInsecureListeners(t *testing.T) {
 			hooksOf(&c).LogQueue = logqueue.New(slog.DiscardHandler, nil) // The broker then logs synchronously.
 			if _, err := resolveConfig(t, c); err != nil || strings.Contains(log.String(), problem) != insecure {
 				t.Errorf("existing node: got error %v and log %q, want warning: %v", err, &log, insecure)
+			}
+		})
+	}
+}
+
+// Any local user can reach the peer ports, and a peer bypasses authentication and ACLs.
+func TestConfigProtectsPeerPortsOfSecuredNode(t *testing.T) {
+	sasl := broker.Listener{Name: "SASL_PLAINTEXT", Listen: "127.0.0.1:0"}
+	peer := broker.Peer{Control: "127.0.0.1:1", Bulk: "127.0.0.1:2"}
+	for _, tc := range []struct {
+		name                    string
+		configure               func(*broker.Config)
+		wantReject, wantWarning bool
+	}{
+		{name: "no security", configure: func(*broker.Config) {}},
+		{name: "SASL", wantReject: true, configure: func(c *broker.Config) { c.Listeners[0] = sasl }},
+		{name: "SASL beside PLAINTEXT", wantReject: true, configure: func(c *broker.Config) {
+			c.Listeners = append(c.Listeners, sasl)
+		}},
+		{name: "ACLs", wantReject: true, configure: func(c *broker.Config) {
+			c.Settings = map[string]string{"authorizer.class.name": configdef.StandardAuthorizer}
+		}},
+		{name: "secured controller listener in the Kafka image", wantReject: true, configure: func(c *broker.Config) {
+			hooksOf(c).WarnInsecure = true
+			hooksOf(c).SecuredController = true
+		}},
+		{name: "only initial member", wantReject: true, configure: func(c *broker.Config) {
+			c.Listeners[0] = sasl
+			c.Peers = map[int32]broker.Peer{1: peer}
+		}},
+		{name: "opt-out", configure: func(c *broker.Config) {
+			c.Listeners[0] = sasl
+			c.Insecure = true
+		}},
+		{name: "peer TLS", configure: func(c *broker.Config) {
+			c.Listeners[0] = sasl
+			hooksOf(c).PeerSecurity.Identity = &certs.Source{}
+		}},
+		{name: "several initial members", wantWarning: true, configure: func(c *broker.Config) {
+			c.Listeners[0] = sasl
+			c.Peers = map[int32]broker.Peer{1: peer, 2: {Control: "127.0.0.1:3", Bulk: "127.0.0.1:4"}}
+		}},
+		{name: "joining node", wantWarning: true, configure: func(c *broker.Config) {
+			c.Listeners[0] = sasl
+			c.Join = []string{peer.Control}
+		}},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			var log strings.Builder
+			c := newConfig(1, t.TempDir())
+			c.Logger = slog.New(slog.NewTextHandler(&log, nil))
+			hooksOf(&c).LogQueue = logqueue.New(slog.DiscardHandler, nil) // The broker then logs synchronously.
+			tc.configure(&c)
+
+			resolved, err := resolveConfig(t, c)
+			if err != nil {
+				t.Fatal(err)
+			}
+
+			if got := resolved.Security.RejectWhileAlone; got != tc.wantReject {
+				t.Errorf("got RejectWhileAlone = %t, want %t", got, tc.wantReject)
+			}
+			if got := strings.Contains(log.String(), "any local user"); got != tc.wantWarning {
+				t.Errorf("got log %q, want a warning = %t", &log, tc.wantWarning)
 			}
 		})
 	}

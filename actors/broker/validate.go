@@ -70,28 +70,32 @@ func (c *Config) validate() error {
 }
 
 // checkListeners rejects insecure listeners on a new node, and logs a warning on an existing node. It
-// must precede the creation of the store, after which the node no longer counts as new.
+// must precede the creation of the store, after which the node no longer counts as new. It also
+// closes the peer ports of a secured single node.
 func (b *Broker) checkListeners() error {
 	c := &b.config
 	peers := b.hooks.PeerSecurity
 	all := startup.Listeners{
 		Control: c.Control.Listen, Bulk: c.Bulk.Listen, AllowInsecure: c.Insecure,
 		PeerTLSRequired: peers.Identity != nil && peers.Stage == transport.TLSRequired,
+		HasPeers:        len(c.Peers) > 1 || len(c.Join) > 0,
+		WarnOnly:        b.hooks.WarnInsecure, SecuredController: b.hooks.SecuredController,
 	}
 	for _, l := range c.Listeners {
 		all.Clients = append(all.Clients, startup.Listener{Name: l.Name, Listen: l.Listen})
 	}
 
 	const allowInsecure = "  - Allow unauthenticated access: set Config.Insecure."
-	warnings, err := all.Check(authn.Options{Settings: c.Settings, DataDir: c.DataDir}, startup.Remedies{
+	result, err := all.Check(authn.Options{Settings: c.Settings, DataDir: c.DataDir}, startup.Remedies{
 		Clients: "  - Require SASL or client certificates in Config.Settings.\n" +
 			"  - Accept only local clients: bind Config.Listeners to localhost.\n" + allowInsecure,
 		Peers: "  - Run the node with \"troupe server\", which supports mutual TLS between nodes.\n" +
 			"  - If all nodes run on this machine, bind Config.Control and Config.Bulk to localhost.\n" + allowInsecure,
 	})
 
-	for _, w := range warnings {
+	for _, w := range result.Warnings {
 		c.Logger.Warn("configuration warning", "warning", w)
 	}
+	b.nodeConfig.Security.RejectWhileAlone = result.RejectPeers
 	return err
 }

@@ -114,6 +114,9 @@ func New(o Options) (*GRPCTransport, error) {
 		r.in[class] = &inbound{transport: r, class: class, from: make(map[metadata.NodeID]*receiveState)}
 		filter := guard{log: o.Logger, in: r.in[class]}
 		creds := r.newCredentials(class)
+		if o.Security.RejectWhileAlone {
+			creds = r.rejectWhileAlone(creds)
+		}
 		c, err := newRemoteConfig(listen, advertised, o.Window, filter, r.conns[class], creds)
 		if err != nil {
 			return nil, err

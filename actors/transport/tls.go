@@ -35,6 +35,9 @@ type Identity interface {
 type Security struct {
 	Identity Identity // nil: no TLS
 	Stage    Stage
+	// RejectWhileAlone rejects all incoming connections while the transport has no peers. It protects
+	// a single node that cannot authenticate them.
+	RejectWhileAlone bool
 }
 
 // Limits on unauthenticated connections. The handshake takes a legitimate peer two round trips.

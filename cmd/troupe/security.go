@@ -20,19 +20,15 @@ import (
 // checkSecurity validates the client authentication, peer TLS and audit settings, including the
 // files they refer to. It writes authentication warnings, such as ignored JAAS options, to warnings.
 func checkSecurity(c *config.Config, warnings io.Writer) error {
-	insecure, err := c.AllListeners().Check(authn.Options{
+	listeners, err := c.AllListeners().Check(authn.Options{
 		Settings: c.Kafka, HTTPS: c.HTTPS || c.RegistryServer.HTTPS,
 		DataDir: c.DataDir, Logger: slog.New(warningHandler{out: warnings}),
 	}, startup.Remedies{
 		Clients: fmt.Sprintf(insecureClientListenerHelp, c.NodeID),
 		Peers:   fmt.Sprintf(insecurePeerListenerHelp, c.NodeID),
 	})
-	if c.WarnInsecure { // The broker then skips its own check, which would log these warnings.
-		c.Warnings = append(c.Warnings, insecure...)
-	} else {
-		for _, w := range insecure {
-			fmt.Fprintln(warnings, "warning:", w)
-		}
+	for _, w := range listeners.Warnings {
+		fmt.Fprintln(warnings, "warning:", w)
 	}
 
 	_, peerErr := loadPeerIdentity(c.PeerTLS, metadata.NodeID(c.NodeID))

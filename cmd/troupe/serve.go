@@ -85,6 +85,8 @@ func serve(ctx context.Context, c *config.Config, faults *faultinject.Faults, fi
 	auditOpts, _ := auditOptions(c) // validated by checkSecurity
 	internal := &hooks.Options{Version: version(), Audit: auditOpts, Telemetry: telemetryOptions(c), LogQueue: stderr}
 	internal.Telemetry.Logs = logs // adds the cluster ID to exported logs
+	internal.WarnInsecure = c.WarnInsecure
+	internal.SecuredController = c.SecuredController
 	internal.ExternalRegistry = newExternalRegistry(c, log)
 	internal.ClaimBootstrap = kubernetesBootstrapClaim()
 	internal.OnStartupProgress = func(status string) { reportStartupProgress(log, status) }
@@ -266,7 +268,7 @@ func brokerConfig(c *config.Config, log *slog.Logger) broker.Config {
 		Listeners: listeners,
 		Control:   broker.Endpoint{Listen: c.ControlListen, Advertised: c.ControlAdvertised},
 		Bulk:      broker.Endpoint{Listen: c.BulkListen, Advertised: c.BulkAdvertised},
-		Insecure:  c.Insecure || c.WarnInsecure,
+		Insecure:  c.Insecure,
 		Peers:     peers,
 		Join:      c.Join,
 		Settings:  c.Kafka,

@@ -23,6 +23,8 @@ type Options struct {
 	Env          *node.Env // storage and peer transport; nil selects the disk and TCP
 	Version      string    // build version
 	PeerSecurity transport.Security
+	// WarnInsecure and SecuredController set WarnOnly and SecuredController in startup.Listeners.
+	WarnInsecure, SecuredController bool
 	// Audit is disabled if its File is empty. The broker sets the node ID, version, logger and fatal
 	// error handler of Audit and Telemetry.
 	Audit     audit.Options

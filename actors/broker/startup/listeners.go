@@ -20,8 +20,18 @@ type Listeners struct {
 	Clients         []Listener
 	Control, Bulk   string // listen addresses, as host:port
 	PeerTLSRequired bool   // peers must present a certificate
+	HasPeers        bool   // peers or join names other nodes
 	AllowInsecure   bool   // security.insecure
 	WarnOnly        bool   // treat a new node like an existing node
+	// SecuredController is set if a Kafka configuration's controller listener uses TLS or SASL.
+	SecuredController bool
+}
+
+// Result is the outcome of Listeners.Check for a node that may start.
+type Result struct {
+	Warnings []string
+	// RejectPeers is set if the node must reject peer connections while it is the only member.
+	RejectPeers bool
 }
 
 // Remedies list the ways to resolve an insecure client or peer listener, one per line, in the terms of
@@ -32,7 +42,7 @@ type Remedies struct{ Clients, Peers string }
 // are invalid. It then checks for externally reachable listeners without authentication. These are an
 // error if o.DataDir is new. For an existing node they are warnings, so that an upgrade does not lock
 // out its clients and peers (ADR 23).
-func (l Listeners) Check(o authn.Options, remedies Remedies) (warnings []string, err error) {
+func (l Listeners) Check(o authn.Options, remedies Remedies) (result Result, err error) {
 	o.Listeners = nil
 	for _, c := range l.Clients {
 		o.Listeners = append(o.Listeners, c.Name)
@@ -40,7 +50,16 @@ func (l Listeners) Check(o authn.Options, remedies Remedies) (warnings []string,
 
 	security, err := authn.New(o)
 	if err != nil || l.AllowInsecure {
-		return nil, err
+		return Result{}, err
+	}
+
+	// A peer bypasses authentication and ACLs, and any local user can reach a loopback port.
+	if !l.PeerTLSRequired && l.isSecured(security, o.Settings) {
+		result.RejectPeers = !l.HasPeers
+		if l.HasPeers && len(l.InsecurePeers()) == 0 {
+			result.Warnings = append(result.Warnings, "no authentication on control.listen and bulk.listen, so any "+
+				"local user can read and modify all data"+warningRemedy)
+		}
 	}
 
 	const peerRisk = " Any host that connects can read and modify all data."
@@ -60,11 +79,22 @@ func (l Listeners) Check(o authn.Options, remedies Remedies) (warnings []string,
 			err = errors.Join(err, fmt.Errorf("%s: %s.%s To start a new node, do one of the following:\n%s",
 				kind.name, problem, kind.risk, kind.remedy))
 		} else {
-			warnings = append(warnings, problem+": create certificates with 'troupe tls init' and 'troupe tls node', "+
-				"or set security.insecure (Config.Insecure in an embedded broker) to true if this is intended")
+			result.Warnings = append(result.Warnings, problem+warningRemedy)
 		}
 	}
-	return warnings, err
+	return result, err
+}
+
+const warningRemedy = ": create certificates with 'troupe tls init' and 'troupe tls node', " +
+	"or set security.insecure (Config.Insecure in an embedded broker) to true if this is intended"
+
+// isSecured reports whether the configuration restricts access by any means that a peer would bypass.
+func (l Listeners) isSecured(s *authn.Security, settings map[string]string) bool {
+	authenticatesClients := slices.ContainsFunc(l.Clients, func(c Listener) bool {
+		return s.Listener(c.Name).RequiresAuthentication()
+	})
+	enforcesACLs := strings.TrimSpace(settings["authorizer.class.name"]) != ""
+	return authenticatesClients || enforcesACLs || l.SecuredController
 }
 
 func (l Listeners) insecureClients(s *authn.Security) (insecure []string) {

@@ -34,6 +34,9 @@ func (c *Config) AllListeners() startup.Listeners {
 	all := startup.Listeners{
 		Control: c.ControlListen, Bulk: c.BulkListen, AllowInsecure: c.Insecure, WarnOnly: c.WarnInsecure,
 		PeerTLSRequired: c.PeerTLS.Certificate != "" && c.PeerTLS.Stage == "required",
+		HasPeers:        len(c.Peers) > 1 || len(c.Join) > 0,
+
+		SecuredController: c.SecuredController,
 	}
 	for _, l := range c.Listeners {
 		all.Clients = append(all.Clients, startup.Listener{Name: l.Name, Listen: l.Listen})
@@ -100,6 +103,8 @@ type Config struct {
 
 	KafkaImage   bool // the node replaces a Kafka container and prints Kafka's readiness lines
 	WarnInsecure bool // listeners without authentication cause only a warning, even on a new node
+	// SecuredController is set if a Kafka configuration's controller listener uses TLS or SASL.
+	SecuredController bool
 
 	// Warnings describes settings that were ignored, translated or deprecated.
 	Warnings []string
@@ -216,6 +221,7 @@ func (r *resolver) resolve() *Config {
 	r.resolveJoin(c)
 	r.checkPeersConfigured(c)
 
+	c.SecuredController = slices.ContainsFunc(splitList(r.properties["controller.listener.names"]), r.isSecured)
 	r.resolveListeners(c)
 	if len(c.Listeners) > 0 {
 		r.resolveEndpoints(c)

@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	"github.com/troupe-mq/troupe/actors/broker/startup"
-	"github.com/troupe-mq/troupe/actors/security/authn"
 )
 
 const (
@@ -225,13 +224,10 @@ func (l *imageLoader) checkControllerSecurity(listener string) {
 		listener, _, _ = strings.Cut(strings.TrimSpace(l.values["listeners"]), ":")
 	}
 
-	// As in Kafka, a controller listener without an entry uses PLAINTEXT.
-	protocol, _ := authn.ProtocolOf(listener, l.values["listener.security.protocol.map"])
-	isSecured := protocol.TLS() || protocol.SASL()
 	allowsInsecure := strings.EqualFold(l.values["security.insecure"], "true")
-	if isSecured && l.values["peer.tls.certificate"] == "" && !allowsInsecure {
-		l.addErrorf("listener %s uses %s, but Troupe nodes authenticate each other with their own certificates: set "+
-			"TROUPE_PEER_TLS_CERTIFICATE and TROUPE_PEER_TLS_CA (see troupe tls --help), or allow unauthenticated "+
-			"peers with TROUPE_SECURITY_INSECURE=true", listener, protocol)
+	if l.isSecured(listener) && l.values["peer.tls.certificate"] == "" && !allowsInsecure {
+		l.addErrorf("listener %s uses TLS or SASL, but Troupe nodes authenticate each other with their own "+
+			"certificates: set TROUPE_PEER_TLS_CERTIFICATE and TROUPE_PEER_TLS_CA (see troupe tls --help), or allow "+
+			"unauthenticated peers with TROUPE_SECURITY_INSECURE=true", listener)
 	}
 }

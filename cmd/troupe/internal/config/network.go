@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/troupe-mq/troupe/actors/security/authn"
 )
 
 // parseListener parses NAME://host:port.
@@ -14,6 +16,13 @@ func parseListener(item string) (name, host string, port int, err error) {
 	}
 	host, port, err = splitAddress(address)
 	return strings.ToUpper(name), host, port, err
+}
+
+// isSecured reports whether the named listener uses TLS or SASL. As in Kafka, a controller listener
+// without an entry in the protocol map uses PLAINTEXT.
+func (r *resolver) isSecured(listener string) bool {
+	protocol, _ := authn.ProtocolOf(listener, r.values["listener.security.protocol.map"])
+	return protocol.TLS() || protocol.SASL()
 }
 
 func (r *resolver) resolveListeners(c *Config) {

@@ -84,8 +84,9 @@ var Settings = []Setting{
 	{Name: "security.insecure", Group: "Network", Default: "false",
 		Doc: "Allow externally reachable listeners without authentication, including peer " +
 			"listeners that do not require TLS. If false and such a listener exists, a node with " +
-			"a new data.dir fails to start and an existing node logs a warning.", validate: oneOf("true", "false"),
-		ignoreCase: true},
+			"a new data.dir fails to start and an existing node logs a warning. If false, a single node " +
+			"with authentication or ACLs also rejects peer connections, unless it requires peer TLS.",
+		validate: oneOf("true", "false"), ignoreCase: true},
 	{Name: "advertised.listeners", Group: "Network",
 		Doc: "Listener addresses advertised to clients. Defaults to listeners, with a wildcard " +
 			"host replaced by the machine's host name, or by localhost if the node has no remote peers."},

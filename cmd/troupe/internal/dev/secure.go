@@ -13,11 +13,12 @@ import (
 	"github.com/troupe-mq/troupe/actors/security/certs"
 )
 
-// SecurityOptions configures each node's only client listener.
+// SecurityOptions configures each node's only client listener. With any of them, the nodes use
+// mutual TLS, because their peer ports would otherwise bypass that listener.
 type SecurityOptions struct {
 	TLS  bool
 	SASL bool
-	ACLs bool // enforce ACLs and mutual TLS between nodes
+	ACLs bool // enforce ACLs
 }
 
 // Protocol returns the Kafka security protocol of the listener.
@@ -73,7 +74,7 @@ func LoadOrCreateCredentials(dir string, options SecurityOptions) (*Credentials,
 	if err == nil && len(s.users) == 0 {
 		err = fmt.Errorf("no users in %s: delete the directory to regenerate the credentials", s.path(usersFile))
 	}
-	if err == nil && options.ACLs {
+	if err == nil {
 		err = s.ensurePeerCertificate()
 	}
 	return s, err
@@ -143,7 +144,10 @@ func (c *Credentials) generate() error {
 // nodeSettings returns the name=value security settings for the node with the given Kafka port.
 func (c *Credentials) nodeSettings(port int) []string {
 	listeners := fmt.Sprintf("%s://127.0.0.1:%d", c.options.Protocol(), port)
-	all := []string{"listeners=" + listeners, "advertised.listeners=" + listeners}
+	all := []string{
+		"listeners=" + listeners, "advertised.listeners=" + listeners,
+		"peer.tls.certificate=" + c.path(peerFile), "peer.tls.ca=" + c.path(peerCAFile),
+	}
 
 	if c.options.TLS {
 		all = append(all, "ssl.keystore.location="+c.path(nodeFile))
@@ -154,8 +158,7 @@ func (c *Credentials) nodeSettings(port int) []string {
 	}
 	if c.options.ACLs {
 		all = append(all, "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
-			"super.users=User:admin", "allow.everyone.if.no.acl.found=true",
-			"peer.tls.certificate="+c.path(peerFile), "peer.tls.ca="+c.path(peerCAFile))
+			"super.users=User:admin", "allow.everyone.if.no.acl.found=true")
 	}
 	return all
 }

@@ -2,6 +2,7 @@ package dev
 
 import (
 	"os"
+	"slices"
 	"strings"
 	"testing"
 
@@ -87,5 +88,22 @@ func TestClientConfigMatchesSecurityOptions(t *testing.T) {
 				t.Errorf("%+v: output unexpectedly contains %q:\n%s", c.options, one, text)
 			}
 		}
+	}
+}
+
+// Without peer TLS, any local user could bypass the password through the peer ports.
+func TestSASLAloneEnablesPeerTLS(t *testing.T) {
+	c, err := LoadOrCreateCredentials(t.TempDir(), SecurityOptions{SASL: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	settings := c.nodeSettings(9092)
+
+	if want := "peer.tls.certificate=" + c.path(peerFile); !slices.Contains(settings, want) {
+		t.Errorf("got settings %q, want them to contain %q", settings, want)
+	}
+	if _, err := os.Stat(c.path(peerFile)); err != nil {
+		t.Errorf("the peer certificate was not created: %v", err)
 	}
 }

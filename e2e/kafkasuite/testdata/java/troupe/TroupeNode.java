@@ -136,8 +136,9 @@ public final class TroupeNode {
             }
             var file = log.resolveSibling("node-" + id + ".properties");
             config.write(file);
-            var builder = new ProcessBuilder(
-                System.getProperty("troupe.binary"), "server", "--config=" + file, cluster.membershipFlag(this));
+            // Tests add brokers to secured single nodes, which have no peer certificates.
+            var builder = new ProcessBuilder(System.getProperty("troupe.binary"), "server", "--config=" + file,
+                "--security.insecure=true", cluster.membershipFlag(this));
             builder.environment().keySet().removeIf(name -> name.startsWith("TROUPE_"));
             return builder.redirectErrorStream(true).redirectOutput(ProcessBuilder.Redirect.appendTo(log.toFile()))
                 .start();

@@ -1,0 +1,55 @@
+package transport
+
+import (
+	"errors"
+	"net"
+	"time"
+
+	"golang.org/x/time/rate"
+	"google.golang.org/grpc/credentials"
+)
+
+// singleNodeLogInterval limits the log of rejected connections, because a joining node retries.
+const singleNodeLogInterval = 5 * time.Second
+
+var errSingleNode = errors.New("transport: a secured single node accepts no peer connections")
+
+// singleNodeCredentials implements Security.RejectWhileAlone. It rejects a connection before gRPC
+// reads from it, which covers every kind of message.
+//
+// The peers come from the cluster metadata as well as the configuration. A node that others have
+// joined therefore accepts connections, although it is still configured as a single node.
+type singleNodeCredentials struct {
+	credentials.TransportCredentials
+	transport *GRPCTransport
+	logLimit  rate.Sometimes
+}
+
+// rejectWhileAlone wraps creds to reject incoming connections while r has no peers.
+func (r *GRPCTransport) rejectWhileAlone(creds credentials.TransportCredentials) credentials.TransportCredentials {
+	return &singleNodeCredentials{
+		TransportCredentials: creds, transport: r, logLimit: rate.Sometimes{Interval: singleNodeLogInterval},
+	}
+}
+
+// ServerHandshake implements credentials.TransportCredentials. gRPC closes raw after an error.
+func (c *singleNodeCredentials) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInfo, error) {
+	if len(c.transport.listPeers()) > 0 {
+		return c.TransportCredentials.ServerHandshake(raw)
+	}
+
+	// A TCP health check sends nothing, and must not cause a warning. gRPC has set a deadline.
+	if _, err := raw.Read(make([]byte, 1)); err != nil {
+		return nil, nil, err
+	}
+
+	c.logLimit.Do(func() {
+		c.transport.log.Warn("rejected incoming peer connection: this single node is secured, but cannot "+
+			"authenticate peers; to add nodes, require peer TLS (see troupe tls --help), or set security.insecure "+
+			"to true (TROUPE_SECURITY_INSECURE=true)", "address", raw.RemoteAddr().String())
+	})
+	return nil, nil, errSingleNode
+}
+
+// Clone implements credentials.TransportCredentials. Clones share all state.
+func (c *singleNodeCredentials) Clone() credentials.TransportCredentials { return c }
