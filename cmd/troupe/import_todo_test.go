@@ -16,7 +16,7 @@ func TestImportMarksUnsupportedInput(t *testing.T) {
 		"sasl.enabled.mechanisms=PLAIN,GSSAPI":                   "TODO: .*GSSAPI is not supported",
 		"listener.name.plaintext.sasl.enabled.mechanisms=CUSTOM": "TODO: .*CUSTOM is not supported",
 		`a=\uZZ`:                 "TODO: .*malformed escape",
-		`a=b\`:                   "TODO: .*malformed escape",
+		`log.dirs=/b\`:           `data.dir: "/b"`,
 		`log.dirs=/\u0041\users`: `data.dir: "/A\\\\users"`,
 	} {
 		if err := os.WriteFile(file, []byte(input), 0o600); err != nil {

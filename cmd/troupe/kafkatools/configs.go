@@ -4,17 +4,18 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
 
-	"github.com/magiconair/properties"
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
+	"github.com/troupe-mq/troupe/cmd/troupe/internal/javaprops"
 )
 
 // configsOptions holds the kafka-configs flags.
@@ -226,13 +227,12 @@ func (o *configsOptions) run(ctx context.Context, r *session) error {
 // parseChanges returns the set and delete operations specified by the flags.
 func (o *configsOptions) parseChanges() (all []kadm.AlterConfig, err error) {
 	if o.file != "" {
-		loader := properties.Loader{Encoding: properties.UTF8, DisableExpansion: true}
-		p, err := loader.LoadFile(o.file)
+		values, err := javaprops.ReadFile(o.file)
 		if err != nil {
 			return nil, fmt.Errorf("--add-config-file: %w", err)
 		}
-		for _, name := range p.Keys() {
-			all = append(all, kadm.AlterConfig{Op: kadm.SetConfig, Name: name, Value: new(p.GetString(name, ""))})
+		for _, name := range slices.Sorted(maps.Keys(values)) {
+			all = append(all, kadm.AlterConfig{Op: kadm.SetConfig, Name: name, Value: new(values[name])})
 		}
 	} else if all, err = parseAddConfig(o.add); err != nil {
 		return nil, err

@@ -7,8 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/magiconair/properties"
-
+	"github.com/troupe-mq/troupe/cmd/troupe/internal/javaprops"
 	"github.com/troupe-mq/troupe/protocol/configdef"
 )
 
@@ -75,13 +74,13 @@ func (r *resolver) importProperties(file string) error {
 	if err != nil {
 		return err
 	}
-	loader := properties.Loader{Encoding: properties.UTF8, DisableExpansion: true}
-	p, err := loader.LoadBytes(data)
+
+	values, err := javaprops.Parse(data)
 	if err != nil {
 		r.addErrorf("%w; malformed escape sequences were copied literally, so check their values", err)
 
-		p, err = loader.LoadBytes(escapeSequence.ReplaceAllFunc(data, func(s []byte) []byte {
-			if string(s) == `\u` || string(s) == `\` {
+		values, err = javaprops.Parse(escapeSequence.ReplaceAllFunc(data, func(s []byte) []byte {
+			if string(s) == `\u` {
 				return append([]byte(`\`), s...)
 			}
 			return s
@@ -89,7 +88,7 @@ func (r *resolver) importProperties(file string) error {
 	}
 
 	if err == nil {
-		r.applyProperties(p.Map(), file)
+		r.applyProperties(values, file)
 	}
 	return err
 }

@@ -11,9 +11,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/magiconair/properties"
-
 	"github.com/troupe-mq/troupe/cmd/troupe/internal/configprovider"
+	"github.com/troupe-mq/troupe/cmd/troupe/internal/javaprops"
 	"github.com/troupe-mq/troupe/protocol/batch"
 	"github.com/troupe-mq/troupe/protocol/configdef"
 )
@@ -98,23 +97,22 @@ func (r *resolver) loadKafkaImage(s Sources) {
 
 // readFile reads file if it is a properties file, or else the mounted server.properties, if any.
 func (l *imageLoader) readFile(file string) {
-	loader := properties.Loader{Encoding: properties.UTF8, DisableExpansion: true}
-	var p *properties.Properties
+	var values map[string]string
 	data, err := l.readMountedProperties()
 	switch {
 	case isProperties(file):
-		p, err = loader.LoadFile(file)
+		values, err = javaprops.ReadFile(file)
 	case errors.Is(err, fs.ErrNotExist):
 		return
 	case err == nil:
-		p, err = loader.LoadBytes(data)
+		values, err = javaprops.Parse(data)
 	}
 	if err != nil {
 		l.addErrorf("config file: %w", err)
 		return
 	}
 
-	maps.Copy(l.pending, p.Map())
+	maps.Copy(l.pending, values)
 }
 
 // readMountedProperties returns the contents of the first of propertiesFiles that exists.
@@ -197,14 +195,13 @@ func (l *imageLoader) unescape(variable, value string) string {
 		return value
 	}
 
-	loader := properties.Loader{Encoding: properties.UTF8, DisableExpansion: true}
-	p, err := loader.LoadBytes([]byte("value=" + value + "\n"))
-	if err != nil || p.Len() != 1 { // The error is omitted, because it can quote a password.
+	values, err := javaprops.Parse([]byte("value=" + value + "\n"))
+	if err != nil || len(values) != 1 {
 		l.addErrorf("variable %s is not a valid properties value: double each literal backslash, and end each "+
 			"continued line with a backslash", variable)
 		return value
 	}
-	return p.Map()["value"]
+	return values["value"]
 }
 
 // label returns a setting's name as the operator wrote it.

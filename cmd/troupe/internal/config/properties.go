@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/magiconair/properties"
+	"github.com/troupe-mq/troupe/cmd/troupe/internal/javaprops"
 )
 
 // isProperties reports whether path has the extension of a Kafka server.properties file.
@@ -19,12 +19,12 @@ func isProperties(path string) bool { return strings.HasSuffix(path, ".propertie
 // name in Troupe. Unknown settings only cause a warning, so that Troupe can start with an existing
 // Kafka configuration. Unknown security settings are errors.
 func (r *resolver) loadProperties(path string) {
-	p, err := (&properties.Loader{Encoding: properties.UTF8, DisableExpansion: true}).LoadFile(path)
+	values, err := javaprops.ReadFile(path)
 	if err != nil {
 		r.addErrorf("config file: %w", err)
 		return
 	}
-	r.applyProperties(p.Map(), path)
+	r.applyProperties(values, path)
 }
 
 func (r *resolver) applyProperties(values map[string]string, path string) {

@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/troupe-mq/troupe/protocol/configdef"
 )
 
 func loadProperties(t *testing.T, text string) (*Config, error) {
@@ -130,5 +132,19 @@ func TestUnknownSecuritySettingsPreventStartup(t *testing.T) {
 	environ := []string{"TROUPE_LISTENER_NAME_SASL_SSL_SSL_CLIENT_AUTH=required"}
 	if _, err := Load(Sources{Environ: environ}); err == nil {
 		t.Error("an unknown listener variable was ignored")
+	}
+}
+
+func TestPropertiesJoinContinuationLinesWithCRLF(t *testing.T) {
+	const name = "authorizer.class.name"
+	file := writeConfig(t, "server.properties", name+"=\\\r\n  "+configdef.StandardAuthorizer+"\r\n")
+
+	c, err := Load(Sources{File: file, Catalog: imageCatalog})
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	if got := c.effective[name]; got != configdef.StandardAuthorizer {
+		t.Errorf("%s = %q, want %q", name, got, configdef.StandardAuthorizer)
 	}
 }

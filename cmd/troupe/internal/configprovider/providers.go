@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/magiconair/properties"
+	"github.com/troupe-mq/troupe/cmd/troupe/internal/javaprops"
 )
 
 // maxFileBytes limits the size of a file that a provider reads. It equals the Kubernetes Secret limit.
@@ -80,13 +80,12 @@ func (a allowedPaths) readProperty(path, key string) (string, error) {
 		return "", err
 	}
 
-	p, err := (&properties.Loader{Encoding: properties.UTF8, DisableExpansion: true}).LoadBytes(data)
+	values, err := javaprops.Parse(data)
 	if err != nil {
-		// The parser's error may quote the file contents.
-		return "", errors.New("the file is not in Java properties format")
+		return "", fmt.Errorf("the file is not in Java properties format: %w", err)
 	}
 
-	value, ok := p.Get(key)
+	value, ok := values[key]
 	if !ok {
 		return "", errors.New("the key does not exist in the file")
 	}

@@ -10,12 +10,12 @@ import (
 	"strings"
 	"time"
 
-	"github.com/magiconair/properties"
 	"github.com/spf13/pflag"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
 	"github.com/troupe-mq/troupe/cmd/troupe/internal/configprovider"
+	"github.com/troupe-mq/troupe/cmd/troupe/internal/javaprops"
 	"github.com/troupe-mq/troupe/protocol/jaas"
 )
 
@@ -115,12 +115,11 @@ type Settings map[string]string
 func (c *Client) Settings() (Settings, error) {
 	set := Settings{}
 	if c.File != "" {
-		loader := properties.Loader{Encoding: properties.UTF8, DisableExpansion: true}
-		p, err := loader.LoadFile(c.File)
+		values, err := javaprops.ReadFile(c.File)
 		if err != nil {
 			return nil, cli.UsageError(fmt.Errorf("--command-config: %w", err))
 		}
-		set = p.Map()
+		set = values
 	}
 
 	more, err := ParsePairs("--command-property", slices.Concat(c.LegacyProperties, c.property))
