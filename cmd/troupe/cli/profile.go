@@ -12,6 +12,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"go.yaml.in/yaml/v3"
+
+	"github.com/troupe-mq/troupe/cmd/troupe/internal/yamldoc"
 )
 
 // profiles is the content of the profiles file: connection settings by profile name.
@@ -41,7 +43,7 @@ func (p *profiles) load() error {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	if err := yaml.Unmarshal(text, p); err != nil {
+	if err := yamldoc.Unmarshal(text, p); err != nil {
 		return fmt.Errorf("%s: %w", file, err)
 	}
 

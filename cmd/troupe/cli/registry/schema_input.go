@@ -16,7 +16,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/sr"
-	"go.yaml.in/yaml/v3"
+
+	"github.com/troupe-mq/troupe/cmd/troupe/internal/yamldoc"
 )
 
 // maxFileBytes limits input files so that a schema still fits in a response after JSON escaping.
@@ -147,7 +148,7 @@ func readReferenceFile(path string) (all []sr.SchemaReference, err error) {
 	case ".json":
 		err = json.Unmarshal([]byte(text), &all)
 	case ".yaml", ".yml":
-		err = yaml.Unmarshal([]byte(text), &all)
+		err = yamldoc.Unmarshal([]byte(text), &all)
 	default:
 		all = parseReferenceLines(text)
 	}

@@ -7,11 +7,10 @@ import (
 	"slices"
 	"strings"
 
-	"go.yaml.in/yaml/v3"
-
 	"github.com/troupe-mq/troupe/cmd/troupe/internal/configprovider"
 	"github.com/troupe-mq/troupe/cmd/troupe/internal/localnode"
 	"github.com/troupe-mq/troupe/cmd/troupe/internal/suggest"
+	"github.com/troupe-mq/troupe/cmd/troupe/internal/yamldoc"
 	"github.com/troupe-mq/troupe/protocol/configdef"
 )
 
@@ -189,35 +188,42 @@ func (r *resolver) loadYAML(path string) {
 	}
 
 	var doc map[string]any
-	if err := yaml.Unmarshal(text, &doc); err != nil {
+	if err := yamldoc.Unmarshal(text, &doc); err != nil {
 		r.addErrorf("%s: %w", path, err)
 		return
 	}
 
 	flat := map[string]string{}
-	flatten(flat, "", doc)
+	flatten("", doc, func(name, value string) {
+		// YAML allows a dotted and a nested key for the same setting.
+		if _, isRepeated := flat[name]; isRepeated {
+			r.addErrorf("%s: %s is set more than once: remove all but one of its keys", path, name)
+		}
+		flat[name] = value
+	})
 	for _, name := range sortedKeys(flat) {
 		r.setFromFile(name, flat[name], path)
 	}
 }
 
-// flatten converts nested YAML maps to dotted keys and lists to comma-separated values.
-func flatten(out map[string]string, prefix string, v any) {
+// flatten converts nested YAML maps to dotted keys and lists to comma-separated values. It calls
+// emit for each key.
+func flatten(prefix string, v any, emit func(name, value string)) {
 	switch v := v.(type) {
 	case map[string]any:
 		for k, x := range v {
-			flatten(out, strings.TrimPrefix(prefix+"."+k, "."), x)
+			flatten(strings.TrimPrefix(prefix+"."+k, "."), x, emit)
 		}
 	case []any:
 		items := make([]string, len(v))
 		for i, x := range v {
 			items[i] = fmt.Sprint(x)
 		}
-		out[prefix] = strings.Join(items, ",")
+		emit(prefix, strings.Join(items, ","))
 	case nil:
-		out[prefix] = ""
+		emit(prefix, "")
 	default:
-		out[prefix] = fmt.Sprint(v)
+		emit(prefix, fmt.Sprint(v))
 	}
 }
 

@@ -352,3 +352,19 @@ func TestMetricsOverTLS(t *testing.T) {
 		}
 	}
 }
+
+func TestYAMLIsReadCompletelyOrRejected(t *testing.T) {
+	for name, test := range map[string]struct{ text, wantError string }{
+		"second document": {
+			text: "node.id: 1\n---\nadmin.token: hunter2", wantError: "single YAML document",
+		},
+		"dotted and nested key": {
+			text: "admin.token: hunter2\nadmin: {token: ''}", wantError: "admin.token is set more than once",
+		},
+	} {
+		_, err := Load(Sources{File: writeConfig(t, "troupe.yaml", test.text)})
+		if err == nil || !strings.Contains(err.Error(), test.wantError) {
+			t.Errorf("%s: got error %v, want %q", name, err, test.wantError)
+		}
+	}
+}
