@@ -1,26 +1,58 @@
 package certs
 
 import (
+	"bytes"
 	"crypto"
 	"crypto/x509"
 	"encoding/asn1"
 	"encoding/pem"
 	"errors"
 	"fmt"
+	"regexp"
 
 	"github.com/youmark/pkcs8"
 )
 
+var (
+	pemComment  = regexp.MustCompile(`(?m)^[ \t]*#.*$`)
+	pemBoundary = regexp.MustCompile(`-+(BEGIN|END)\s+([A-Z0-9\s]+)-+\s*`)
+)
+
+// decodePEM returns the blocks in text. Like Kafka, it accepts any white space in place of a line
+// break, because the continuation lines of a properties file join an inline value into one line.
+func decodePEM(text []byte) ([]*pem.Block, error) {
+	text = pemComment.ReplaceAll(text, nil)
+
+	// pem.Decode requires each boundary on its own line, and ignores white space in the content.
+	boundaries := 0
+	text = pemBoundary.ReplaceAllFunc(text, func(boundary []byte) []byte {
+		boundaries++
+		words := bytes.Fields(bytes.ReplaceAll(boundary, []byte("-"), nil))
+		return fmt.Appendf(nil, "\n-----%s-----\n", bytes.Join(words, []byte(" ")))
+	})
+
+	var blocks []*pem.Block
+	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
+		blocks = append(blocks, block)
+	}
+
+	// pem.Decode skips a malformed block, which would silently remove a CA or a part of the chain.
+	if boundaries != 2*len(blocks) {
+		return nil, errors.New("malformed PEM block: expected Base64 text between matching BEGIN and END lines")
+	}
+	return blocks, nil
+}
+
 // parsePEM parses an optional private key and certificates in order. password decrypts an encrypted
 // key. Errors identify blocks by number and never quote them.
 func parsePEM(text []byte, password string) (contents storeContents, err error) {
-	for n := 1; ; n++ {
-		var block *pem.Block
-		block, text = pem.Decode(text)
-		if block == nil {
-			break
-		}
+	blocks, err := decodePEM(text)
+	if err != nil {
+		return contents, err
+	}
 
+	for i, block := range blocks {
+		n := i + 1
 		switch block.Type {
 		case "CERTIFICATE":
 			c, err := x509.ParseCertificate(block.Bytes)
