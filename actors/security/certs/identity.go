@@ -1,6 +1,7 @@
 package certs
 
 import (
+	"bytes"
 	"crypto"
 	"crypto/tls"
 	"crypto/x509"
@@ -105,13 +106,31 @@ func validateKeyAndChain(key crypto.PrivateKey, chain []*x509.Certificate) error
 	}
 
 	for at, c := range chain[1:] {
-		if err := chain[at].CheckSignatureFrom(c); err != nil {
-			return fmt.Errorf("certificate %d of the chain (%s) did not sign the preceding certificate (%s): the "+
-				"order must be leaf, intermediates, root",
-				at+2, c.Subject, chain[at].Subject)
+		if err := checkIssuer(chain[at], c); err != nil {
+			return fmt.Errorf("certificate %d of the chain (%s) %w", at+2, c.Subject, err)
 		}
 	}
 	return nil
+}
+
+// checkIssuer verifies that issuer signed c. The error continues a sentence about issuer.
+func checkIssuer(c, issuer *x509.Certificate) error {
+	err := c.CheckSignatureFrom(issuer)
+	switch {
+	case err == nil:
+		return nil
+	case !bytes.Equal(c.RawIssuer, issuer.RawSubject):
+		return fmt.Errorf("did not sign the preceding certificate (%s), whose issuer is %s: the order must be "+
+			"leaf, intermediates, root", c.Subject, c.Issuer)
+	case errors.As(err, new(x509.InsecureAlgorithmError)), errors.Is(err, x509.ErrUnsupportedAlgorithm):
+		return fmt.Errorf("signed the preceding certificate (%s) with a rejected algorithm: %w; reissue that "+
+			"certificate with SHA-256 or stronger", c.Subject, err)
+	case errors.As(err, new(x509.ConstraintViolationError)):
+		return fmt.Errorf("is not a CA: %w; it needs the basic constraint CA:TRUE and the key usage keyCertSign", err)
+	default:
+		return fmt.Errorf("did not sign the preceding certificate (%s): %w; use the CA certificate that has the "+
+			"same name and the signing key", c.Subject, err)
+	}
 }
 
 // matchesKey reports whether c certifies the public part of key.
