@@ -98,7 +98,7 @@ func serverCommand() *cobra.Command {
 func nodeCommand(newFaults func() (*faultinject.Faults, error)) *cobra.Command {
 	var file string
 	var check, kafkaImage bool
-	var set []string
+	var set, overrides []string
 	c := &cobra.Command{Use: "server", Short: "Run a node", Args: cobra.NoArgs, Long: serverHelp()}
 
 	c.Flags().StringVar(&file, "config", os.Getenv("TROUPE_CONFIG"),
@@ -108,6 +108,8 @@ func nodeCommand(newFaults func() (*faultinject.Faults, error)) *cobra.Command {
 	c.Flags().BoolVar(&kafkaImage, "kafka-image", false,
 		"use the KAFKA_* variables, files and defaults of Kafka's container images")
 	c.Flags().StringArrayVar(&set, "set", nil, "broker setting, as name=value")
+	c.Flags().StringArrayVar(&overrides, "override", nil,
+		"with --kafka-image, name=value that replaces a Kafka setting, as in kafka-server-start")
 	var startup startupFile
 	startup.AddFlags(c)
 	for _, s := range config.Settings {
@@ -124,7 +126,7 @@ func nodeCommand(newFaults func() (*faultinject.Faults, error)) *cobra.Command {
 
 		cfg, err := config.Load(config.Sources{
 			File: file, Environ: os.Environ(), Flags: flags, Set: set, Catalog: catalog,
-			KafkaImage: currentKafkaImage(kafkaImage),
+			KafkaImage: currentKafkaImage(kafkaImage), Overrides: overrides,
 		})
 
 		warnings := io.Discard // A starting node logs the same warnings.

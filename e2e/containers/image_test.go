@@ -161,7 +161,9 @@ func TestKafkaImageScripts(t *testing.T) {
 func TestKafkaImageServerStartScript(t *testing.T) {
 	c := start(t, kafkaImage, "bash", "-ec", `
 		printf '%s=2000000000\n' {message,fetch,replica.fetch,socket.request}.max.bytes >server.properties
-		exec kafka-server-start.sh server.properties --override log.dirs=/var/log/kafka`)
+		echo listeners=SASL_PLAINTEXT://:9092 >>server.properties
+		exec kafka-server-start.sh server.properties --override log.dirs=/var/log/kafka \
+			--override listeners=PLAINTEXT://:9092`)
 	c.awaitHealthy(t)
 	requireContains(t, c.logs(t), "message.max.bytes exceeds")
 	c.exec(t, "troupe", "produce", "orders", "hello")

@@ -33,14 +33,13 @@ const (
 
 	// These paths are relative to KafkaImage.Root.
 	mountedProperties = "mnt/shared/config/server.properties"
+	bitnamiProperties = "bitnami/kafka/config/server.properties"
 	secretsDir        = "etc/kafka/secrets"
 )
 
 // propertiesFiles are the paths, relative to KafkaImage.Root, at which the images of Apache and
 // Bitnami accept a mounted server.properties.
-var propertiesFiles = []string{
-	mountedProperties, "bitnami/kafka/config/server.properties", "opt/bitnami/kafka/config/server.properties",
-}
+var propertiesFiles = []string{mountedProperties, bitnamiProperties, "opt/" + bitnamiProperties}
 
 // The disk reserves of troupe dev and of the Kafka-compatible image. The server's defaults would
 // reserve tens of gigabytes on a laptop, and all of a small volume.
@@ -55,7 +54,12 @@ type imageLoader struct {
 	*resolver
 	KafkaImage
 	pending   map[string]string // values to import, by setting name
-	variables map[string]string // variable that set a value, by setting name; absent for a file
+	variables map[string]string // variable or flag that set a value, by setting name; absent for a file
+
+	file       string            // path of the properties file in use, if any
+	fileValues map[string]string // contents of file
+	// fileExcludesVariables is set if the replaced image would read file instead of its variables.
+	fileExcludesVariables bool
 
 	hasClusterID bool // whether CLUSTER_ID is set
 	hasZooKeeper bool // whether zookeeper.connect is set
@@ -69,20 +73,28 @@ func (r *resolver) loadKafkaImage(s Sources) {
 
 	l.readFile(s.File)
 	l.readVariables(s.Environ)
+	l.readOverrides(s.Overrides)
 	l.rejectUnreadProperties(s.File)
 	l.rejectSecurityRequests(s.Environ)
 	l.rejectBitnamiSecurity()
-	l.translateZooKeeperMode()
+
 	l.translateAdvertisedHost()
 	l.translateSecretFiles()
 	l.translateJVMOptions()
+	l.checkVariablesAgainstFile() // The preceding steps derive security settings from variables.
+	l.translateZooKeeperMode()
 	l.translateLogLevel()
 	l.discardIneffective()
 	l.limitMessageSize()
 
 	r.applyProperties(l.pending, imageSource)
 	for name, variable := range l.variables {
-		if r.sources[name] == imageSource {
+		switch {
+		case r.sources[name] != imageSource:
+			// Another source takes precedence.
+		case strings.HasPrefix(variable, overrideFlag):
+			r.sources[name] = "flag " + overrideFlag
+		default:
 			r.sources[name] = "variable " + variable
 		}
 	}
@@ -97,32 +109,34 @@ func (r *resolver) loadKafkaImage(s Sources) {
 
 // readFile reads file if it is a properties file, or else the mounted server.properties, if any.
 func (l *imageLoader) readFile(file string) {
-	var values map[string]string
-	data, err := l.readMountedProperties()
+	mounted, data, err := l.readMountedProperties()
 	switch {
 	case isProperties(file):
-		values, err = javaprops.ReadFile(file)
+		l.file = file
+		l.fileValues, err = javaprops.ReadFile(file)
 	case errors.Is(err, fs.ErrNotExist):
 		return
 	case err == nil:
-		values, err = javaprops.Parse(data)
+		l.file = "/" + mounted
+		l.fileValues, err = javaprops.Parse(data)
 	}
 	if err != nil {
 		l.addErrorf("config file: %w", err)
 		return
 	}
 
-	maps.Copy(l.pending, values)
+	l.fileExcludesVariables = isProperties(file) || mounted == bitnamiProperties
+	maps.Copy(l.pending, l.fileValues)
 }
 
-// readMountedProperties returns the contents of the first of propertiesFiles that exists.
-func (l *imageLoader) readMountedProperties() ([]byte, error) {
+// readMountedProperties returns the path and contents of the first of propertiesFiles that exists.
+func (l *imageLoader) readMountedProperties() (string, []byte, error) {
 	for _, file := range propertiesFiles {
 		if data, err := fs.ReadFile(l.Root, file); !errors.Is(err, fs.ErrNotExist) {
-			return data, err
+			return file, data, err
 		}
 	}
-	return nil, fs.ErrNotExist
+	return "", nil, fs.ErrNotExist
 }
 
 var variableSeparators = strings.NewReplacer("___", "-", "__", "_", "_", ".")
@@ -175,9 +189,9 @@ func (l *imageLoader) readVariables(environ []string) {
 func (l *imageLoader) setVariable(name, variable, value string) {
 	earlier := l.variables[name]
 	switch {
-	case earlier == "" || l.pending[name] == value:
+	case earlier == "" || isSameValue(name, l.pending[name], value):
 		// No variable conflicts with this one.
-	case configdef.IsSecurityName(name):
+	case affectsSecurity(name) && isKafkaVariable(variable):
 		// The replaced image could have used either value, and one of them could be less secure.
 		l.addErrorf("%s and %s have different values: remove one of them", earlier, variable)
 	default:
@@ -186,6 +200,26 @@ func (l *imageLoader) setVariable(name, variable, value string) {
 
 	l.pending[name] = value
 	l.variables[name] = variable
+}
+
+const overrideFlag = "--override"
+
+// readOverrides reads the overrides of kafka-server-start. Kafka always applies them, so they may
+// also replace security settings.
+func (l *imageLoader) readOverrides(overrides []string) {
+	for name, value := range l.splitPairs(overrideFlag, overrides) {
+		earlier := l.variables[name]
+		if needsTranslation(earlier) {
+			l.warnf("variable %s overrides %s %s", earlier, overrideFlag, name)
+			continue
+		}
+
+		if isKafkaVariable(earlier) && !isSameValue(name, l.pending[name], value) {
+			l.warnf("%s %s replaces variable %s", overrideFlag, name, earlier)
+		}
+		l.pending[name] = value
+		l.variables[name] = overrideFlag + " " + name
+	}
 }
 
 // unescape resolves escape sequences and line continuations, because Kafka's images copy each value

@@ -45,7 +45,7 @@ func (l *imageLoader) rejectUnreadProperties(file string) {
 		candidates = append(candidates, path.Join(dir, "server.properties"))
 	}
 
-	used, _ := l.readMountedProperties() // readFile reports the error.
+	_, used, _ := l.readMountedProperties() // readFile reports the error.
 	for _, candidate := range candidates {
 		data, err := fs.ReadFile(l.Root, candidate)
 		isApplied := err == nil && bytes.Equal(data, used)
@@ -102,10 +102,8 @@ func suggestsSecurity(name string) bool {
 // hasListener reports whether the configuration defines or advertises a listener with the name.
 func (l *imageLoader) hasListener(name string) bool {
 	for _, list := range []string{l.values["listeners"], l.pending["listeners"], l.pending["advertised.listeners"]} {
-		for _, listener := range splitList(list) {
-			if defined, _, _ := strings.Cut(listener, "://"); strings.EqualFold(defined, name) {
-				return true
-			}
+		if slices.Contains(listenerNames(list), strings.ToUpper(name)) {
+			return true
 		}
 	}
 	return false

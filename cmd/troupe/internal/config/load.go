@@ -3,6 +3,7 @@ package config
 import (
 	"errors"
 	"fmt"
+	"iter"
 	"os"
 	"slices"
 	"strings"
@@ -43,6 +44,7 @@ type Sources struct {
 
 	// KafkaImage, if not nil, enables the KAFKA_* variables, files and defaults of Kafka's images.
 	KafkaImage *KafkaImage
+	Overrides  []string // name=value, as given to kafka-server-start; requires KafkaImage
 
 	// KeepPlaceholders leaves placeholders unresolved, for tools that run without the node's secrets.
 	// The resulting Config is only suitable for printing.
@@ -62,7 +64,12 @@ func Load(s Sources) (*Config, error) {
 	for _, name := range sortedKeys(s.Flags) {
 		r.set(name, s.Flags[name], "flag --"+name)
 	}
-	r.loadSetFlags(s.Set)
+	for name, value := range r.splitPairs("--set", s.Set) {
+		r.set(name, value, "flag --set")
+	}
+	if s.KafkaImage == nil && len(s.Overrides) > 0 {
+		r.addErrorf("flag %s requires --kafka-image: use --set instead", overrideFlag)
+	}
 
 	// The file has the lowest precedence, but is read last because its translation may need
 	// providers that the other sources declare.
@@ -271,14 +278,17 @@ func (r *resolver) loadEnviron(environ []string) {
 	}
 }
 
-func (r *resolver) loadSetFlags(all []string) {
-	for i, x := range all {
-		name, value, ok := strings.Cut(x, "=")
-		if !ok { // The argument is omitted, because it can contain a password.
-			r.addErrorf("flag --set: setting %d of %d is not name=value", i+1, len(all))
-			continue
+// splitPairs yields the name=value arguments of a flag, and reports the malformed ones.
+func (r *resolver) splitPairs(flag string, arguments []string) iter.Seq2[string, string] {
+	return func(yield func(name, value string) bool) {
+		for i, argument := range arguments {
+			name, value, ok := strings.Cut(argument, "=")
+			if !ok { // The argument is omitted, because it can contain a password.
+				r.addErrorf("flag %s: setting %d of %d is not name=value", flag, i+1, len(arguments))
+			} else if !yield(name, value) {
+				return
+			}
 		}
-		r.set(name, value, "flag --set")
 	}
 }
 
