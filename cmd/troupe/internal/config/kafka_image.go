@@ -28,6 +28,8 @@ const (
 	guidesURL       = "https://github.com/troupe-mq/troupe/blob/main/docs/guides/"
 	kafkaImageGuide = guidesURL + "kafka-image.md"
 
+	bitnamiPrefix = "KAFKA_CFG_"
+
 	// imageSource is the source of settings that are derived from other settings.
 	imageSource = "Kafka configuration"
 
@@ -104,6 +106,7 @@ func (r *resolver) loadKafkaImage(s Sources) {
 	l.resolveDataDir()
 	l.checkRoles()
 	l.completeListeners()
+	l.checkBitnamiClientAuth(s.Environ)
 	l.assignEndpoints()
 }
 
@@ -160,7 +163,6 @@ func needsTranslation(entry string) bool {
 // readVariables reads the variables in ascending order of precedence. As in Bitnami's image,
 // KAFKA_X overrides KAFKA_CFG_X.
 func (l *imageLoader) readVariables(environ []string) {
-	const bitnamiPrefix = "KAFKA_CFG_"
 	environ = slices.Sorted(slices.Values(environ)) // TROUPE_* follows and overrides KAFKA_*.
 
 	for _, entry := range environ {

@@ -7,6 +7,9 @@ import (
 	"path"
 	"slices"
 	"strings"
+
+	"github.com/troupe-mq/troupe/actors/security/authn"
+	"github.com/troupe-mq/troupe/protocol/configdef"
 )
 
 // unreadPropertiesDirs are the other configuration directories of Kafka's images, relative to
@@ -89,6 +92,31 @@ func (l *imageLoader) rejectSecurityRequests(environ []string) {
 		variable, script, _ := strings.Cut(entry, "=")
 		if strings.TrimPrefix(variable, "KAFKA_") == "CUSTOM_INIT_SCRIPT" && strings.TrimSpace(script) != "" {
 			reject(variable, "express the script's changes as KAFKA_* variables")
+		}
+	}
+}
+
+// checkBitnamiClientAuth requires an explicit ssl.client.auth for each SSL listener that Bitnami's
+// scripts would configure. They require client certificates by default, and Kafka does not.
+func (l *imageLoader) checkBitnamiClientAuth(environ []string) {
+	const setting = "ssl.client.auth"
+	isBitnamiVariable := func(entry string) bool {
+		return strings.HasPrefix(entry, bitnamiPrefix) || strings.HasPrefix(entry, "ALLOW_PLAINTEXT_LISTENER=")
+	}
+	hasBitnamiKeystore := strings.Contains(l.values["ssl.keystore.location"], "/bitnami/")
+	replacesBitnami := hasBitnamiKeystore || slices.ContainsFunc(environ, isBitnamiVariable)
+	if !replacesBitnami || l.fileExcludesVariables || configdef.Trim(l.values[setting]) != "" {
+		return
+	}
+
+	for _, listener := range listenerNames(l.values["listeners"]) {
+		// The broker-wide setting does not apply to SASL_SSL. An invalid map is reported later.
+		protocol, _ := authn.ProtocolOf(listener, l.values["listener.security.protocol.map"])
+		hasOwnSetting := configdef.Trim(l.values[configdef.ListenerPrefix(listener)+setting]) != ""
+		if protocol.TLS() && !protocol.SASL() && !hasOwnSetting {
+			l.addErrorf("listener %s uses SSL without %s, for which Bitnami's image requires client certificates "+
+				"and Kafka does not: set KAFKA_CFG_SSL_CLIENT_AUTH=required, or none to accept every client",
+				listener, setting)
 		}
 	}
 }

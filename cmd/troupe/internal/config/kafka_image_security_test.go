@@ -78,3 +78,44 @@ func TestKafkaImageRejectsSecurityRequests(t *testing.T) {
 		}
 	}
 }
+
+func TestKafkaImageRequiresExplicitClientAuthForBitnami(t *testing.T) {
+	const (
+		listener = "KAFKA_CFG_LISTENERS=SSL://:9092"
+		remedy   = "set KAFKA_CFG_SSL_CLIENT_AUTH=required"
+	)
+	for name, test := range map[string]struct {
+		environ   []string
+		files     map[string]string
+		wantError string
+	}{
+		"default":       {environ: []string{listener}, wantError: remedy},
+		"empty setting": {environ: []string{listener, "KAFKA_CFG_SSL_CLIENT_AUTH="}, wantError: remedy},
+		"mapped and only advertised": {
+			environ: []string{
+				"KAFKA_CFG_ADVERTISED_LISTENERS=A://a:9092", "KAFKA_LISTENER_SECURITY_PROTOCOL_MAP=A:SSL",
+			},
+			wantError: remedy,
+		},
+		"variables without Bitnami's prefix": {
+			environ: []string{"KAFKA_LISTENERS=SSL://:9092", "ALLOW_PLAINTEXT_LISTENER=yes"}, wantError: remedy,
+		},
+		"keystore in Bitnami's directory": {
+			environ:   []string{"KAFKA_LISTENERS=SSL://:9092", "KAFKA_SSL_KEYSTORE_LOCATION=/opt/bitnami/a.jks"},
+			wantError: remedy,
+		},
+
+		"explicit setting":   {environ: []string{listener, "KAFKA_CFG_SSL_CLIENT_AUTH=none"}},
+		"listener's setting": {environ: []string{listener, "KAFKA_CFG_LISTENER_NAME_SSL_SSL_CLIENT_AUTH=required"}},
+		"SASL_SSL":           {environ: []string{"KAFKA_CFG_LISTENERS=SASL_SSL://:9092"}},
+		"Apache's image":     {environ: []string{"KAFKA_LISTENERS=SSL://:9092"}},
+		"file that replaces Bitnami's defaults": {
+			environ: []string{listener}, files: map[string]string{bitnamiProperties: "listeners=SSL://:9092"},
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			_, err := loadImage(test.files, test.environ...)
+			checkImageError(t, err, test.wantError)
+		})
+	}
+}
