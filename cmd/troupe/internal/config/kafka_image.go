@@ -79,6 +79,7 @@ func (r *resolver) loadKafkaImage(s Sources) {
 	l.rejectUnreadProperties(s.File)
 	l.rejectSecurityRequests(s.Environ)
 	l.rejectBitnamiSecurity()
+	l.rejectInitScripts()
 
 	l.translateAdvertisedHost()
 	l.translateSecretFiles()

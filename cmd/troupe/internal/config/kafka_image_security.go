@@ -96,6 +96,25 @@ func (l *imageLoader) rejectSecurityRequests(environ []string) {
 	}
 }
 
+// initScriptsDir contains the scripts that Bitnami's image runs before the broker. It is
+// relative to KafkaImage.Root.
+const initScriptsDir = "docker-entrypoint-initdb.d"
+
+// rejectInitScripts rejects Bitnami's initialization scripts, because they can change any setting.
+func (l *imageLoader) rejectInitScripts() {
+	const remedy = "express the changes as KAFKA_* variables, and remove the mount"
+
+	err := fs.WalkDir(l.Root, initScriptsDir, func(file string, _ fs.DirEntry, err error) error {
+		if strings.HasSuffix(file, ".sh") {
+			l.addErrorf("/%s would not run, but could secure the broker: %s", file, remedy)
+		}
+		return err
+	})
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		l.addErrorf("scripts in /%s would not run, and listing them failed: %w; %s", initScriptsDir, err, remedy)
+	}
+}
+
 // checkBitnamiClientAuth requires an explicit ssl.client.auth for each SSL listener that Bitnami's
 // scripts would configure. They require client certificates by default, and Kafka does not.
 func (l *imageLoader) checkBitnamiClientAuth(environ []string) {

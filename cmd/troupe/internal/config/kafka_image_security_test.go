@@ -119,3 +119,14 @@ func TestKafkaImageRequiresExplicitClientAuthForBitnami(t *testing.T) {
 		})
 	}
 }
+
+func TestKafkaImageRejectsInitScripts(t *testing.T) {
+	for file, wantError := range map[string]string{
+		"docker-entrypoint-initdb.d/acls.sh":        "/docker-entrypoint-initdb.d/acls.sh would not run",
+		"docker-entrypoint-initdb.d/nested/acls.sh": "nested/acls.sh would not run",
+		"docker-entrypoint-initdb.d/.gitkeep":       "",
+	} {
+		_, err := loadImage(map[string]string{file: "echo hunter2"})
+		checkImageError(t, err, wantError)
+	}
+}
