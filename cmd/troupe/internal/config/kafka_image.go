@@ -80,6 +80,7 @@ func (r *resolver) loadKafkaImage(s Sources) {
 	l.rejectSecurityRequests(s.Environ)
 	l.rejectBitnamiSecurity()
 	l.rejectInitScripts()
+	l.checkJVMSecurityOptions(s.Environ)
 
 	l.translateAdvertisedHost()
 	l.translateSecretFiles()

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io/fs"
 	"path"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -113,6 +114,43 @@ func (l *imageLoader) rejectInitScripts() {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		l.addErrorf("scripts in /%s would not run, and listing them failed: %w; %s", initScriptsDir, err, remedy)
 	}
+}
+
+var (
+	// jvmVariable matches the variables that Kafka's scripts or the JVM read as JVM options.
+	jvmVariable = regexp.MustCompile(`^(KAFKA_(\w+_)?OPTS|EXTRA_ARGS|JAVA_OPTS|(JAVA_TOOL|JDK_JAVA|_JAVA)_OPTIONS)$`)
+
+	// revocationOption captures the name of an option that enables checks for revoked certificates.
+	revocationOption = regexp.MustCompile(
+		`-D(com\.sun\.net\.ssl\.checkRevocation|com\.sun\.security\.enableCRLDP|ocsp\.enable)=["']?(?i:true)`)
+
+	// jvmSecurityOption matches the other options that configure TLS or authentication.
+	jvmSecurityOption = regexp.MustCompile(`-D(java\.security|javax\.net\.ssl|jdk\.tls|jdk\.certpath)\.`)
+)
+
+// checkJVMSecurityOptions rejects the JVM options that enable certificate revocation, because the
+// node would accept revoked certificates. It warns about the other security options.
+func (l *imageLoader) checkJVMSecurityOptions(environ []string) {
+	var ignored []string
+	for _, entry := range slices.Sorted(slices.Values(environ)) {
+		variable, options, _ := strings.Cut(entry, "=")
+		if !jvmVariable.MatchString(variable) {
+			continue
+		}
+
+		if option := revocationOption.FindStringSubmatch(options); option != nil {
+			l.addErrorf("%s sets %s, but Troupe supports neither CRLs nor OCSP and would accept revoked "+
+				"certificates: deny their principals with ACLs or replace the CA, then remove the option",
+				variable, option[1])
+		}
+
+		// translateJVMOptions applies or reports the options in KAFKA_OPTS.
+		if variable != l.variables["opts"] && jvmSecurityOption.MatchString(options) {
+			ignored = append(ignored, variable)
+		}
+	}
+
+	l.warnList("the JVM's security options in these variables have no effect", ignored)
 }
 
 // checkBitnamiClientAuth requires an explicit ssl.client.auth for each SSL listener that Bitnami's

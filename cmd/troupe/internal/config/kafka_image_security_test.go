@@ -130,3 +130,32 @@ func TestKafkaImageRejectsInitScripts(t *testing.T) {
 		checkImageError(t, err, wantError)
 	}
 }
+
+func TestKafkaImageRejectsRevocationOptions(t *testing.T) {
+	for _, variable := range []string{
+		"KAFKA_OPTS", "KAFKA_JVM_PERFORMANCE_OPTS", "KAFKA_HEAP_OPTS", "EXTRA_ARGS", "JAVA_TOOL_OPTIONS",
+		"JDK_JAVA_OPTIONS", "_JAVA_OPTIONS",
+	} {
+		for options, wantError := range map[string]string{
+			"-Da=hunter2 -Dcom.sun.net.ssl.checkRevocation=true": variable + " sets com.sun.net.ssl.checkRevocation",
+			`-Dcom.sun.security.enableCRLDP="TRUE"`:              variable + " sets com.sun.security.enableCRLDP",
+			"-Docsp.enable=true":                                 variable + " sets ocsp.enable",
+			"-Xmx1g -Dcom.sun.net.ssl.checkRevocation=false":     "",
+		} {
+			_, err := loadImage(nil, variable+"="+options)
+			checkImageError(t, err, wantError)
+		}
+	}
+}
+
+func TestKafkaImageWarnsAboutIgnoredJVMSecurityOptions(t *testing.T) {
+	const jaas = "-Djava.security.auth.login.config=/jaas.conf"
+	c, err := loadImage(nil, "EXTRA_ARGS="+jaas, "KAFKA_OPTS="+jaas, "JAVA_TOOL_OPTIONS=-Xmx1g")
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	if len(c.Warnings) != 1 || !strings.HasSuffix(c.Warnings[0], "no effect: EXTRA_ARGS") {
+		t.Errorf("got warnings %q, want one that names only EXTRA_ARGS", c.Warnings)
+	}
+}
