@@ -89,7 +89,10 @@ func TestKafkaImageUsesOrRejectsParentVolume(t *testing.T) {
 }
 
 func TestKafkaImageRunsBitnamiBrokerWithoutZooKeeper(t *testing.T) {
-	c := start(t, "--env=KAFKA_CFG_ZOOKEEPER_CONNECT=zookeeper:2181", "--volume=/bitnami", kafkaImage)
+	const zooKeeper = "--env=KAFKA_CFG_ZOOKEEPER_CONNECT=zookeeper:2181"
+	start(t, zooKeeper, kafkaImage).requireFailure(t, "set KAFKA_BROKER_ID=1")
+
+	c := start(t, zooKeeper, "--env=KAFKA_BROKER_ID=1", "--volume=/bitnami", kafkaImage)
 	c.awaitHealthy(t)
 
 	requireContains(t, c.logs(t), "one-node cluster", "does not need")

@@ -84,14 +84,33 @@ func (l *imageLoader) checkStandalone(id string) {
 		}
 	}
 
+	// ZooKeeper assigned the missing IDs, so several brokers can have identical settings.
+	hasID := l.explicitValue("node.id")+l.explicitValue("broker.id") != ""
+	mayHavePeers := l.hasZooKeeper && !hasID && !l.advertisesOnlyLoopback()
+
 	switch {
 	case len(evidence) > 0:
 		l.addErrorf("the configuration has %s but no voters, so each broker would form its own cluster: %s",
 			strings.Join(evidence, ", "), listVotersRemedy)
+	case mayHavePeers:
+		l.addErrorf("the configuration has %s but no broker ID, so each broker would form its own cluster: for a "+
+			"single broker, set KAFKA_BROKER_ID=1. For several brokers, define one service per broker with its own "+
+			"ID, and %s", l.label("zookeeper.connect"), listVotersRemedy)
 	case l.hasZooKeeper:
 		l.warnf("this is a one-node cluster, because Troupe does not use ZooKeeper to find other brokers. If you "+
 			"run several brokers, %s", listVotersRemedy)
 	}
+}
+
+// advertisesOnlyLoopback reports whether all advertised addresses are local. Brokers in other
+// containers could not have reached such a broker.
+func (l *imageLoader) advertisesOnlyLoopback() bool {
+	advertised := splitList(l.explicitValue("advertised.listeners"))
+	isRemote := func(listener string) bool {
+		_, address, _ := strings.Cut(listener, "://")
+		return !startup.IsLoopback(address)
+	}
+	return len(advertised) > 0 && !slices.ContainsFunc(advertised, isRemote)
 }
 
 // usesVoters reports whether the importer derived peers from controller.quorum.voters.

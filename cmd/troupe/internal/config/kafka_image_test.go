@@ -65,7 +65,7 @@ func TestKafkaImageTranslation(t *testing.T) {
 		},
 		"ZooKeeper": {
 			environ: []string{
-				"KAFKA_ZOOKEEPER_CONNECT=zk:2181", "KAFKA_BROKER_ID=-1",
+				"KAFKA_ZOOKEEPER_CONNECT=zk:2181", "KAFKA_BROKER_ID=-1", "KAFKA_ADVERTISED_HOST_NAME=localhost",
 				"KAFKA_AUTHORIZER_CLASS_NAME=kafka.security.authorizer.AclAuthorizer",
 			},
 			want: values{"node.id": "1", "peers": "", "authorizer.class.name": configdef.StandardAuthorizer},
@@ -201,12 +201,34 @@ func TestKafkaImageDoesNotWarnAboutHarmlessVariables(t *testing.T) {
 }
 
 func TestKafkaImageWarnsThatZooKeeperBrokerIsAlone(t *testing.T) {
-	c, err := loadImage(nil, "KAFKA_ZOOKEEPER_CONNECT=zk:2181")
+	c, err := loadImage(nil, "KAFKA_ZOOKEEPER_CONNECT=zk:2181", "KAFKA_BROKER_ID=1")
 	if err != nil {
 		t.Fatal(err)
 	}
 	if len(c.Warnings) != 1 || !strings.Contains(c.Warnings[0], "one-node cluster") {
 		t.Errorf("got warnings %q, want one about a one-node cluster", c.Warnings)
+	}
+}
+
+func TestKafkaImageRejectsZooKeeperBrokerWithoutID(t *testing.T) {
+	const remedy = "set KAFKA_BROKER_ID=1"
+	for name, test := range map[string]struct{ variable, wantError string }{
+		"no address":      {variable: "KAFKA_NUM_PARTITIONS=1", wantError: remedy},
+		"generated ID":    {variable: "KAFKA_BROKER_ID=-1", wantError: remedy},
+		"advertised host": {variable: "KAFKA_ADVERTISED_HOST_NAME=192.168.99.100", wantError: remedy},
+		"local and remote address": {
+			variable: "KAFKA_ADVERTISED_LISTENERS=A://localhost:9092,B://:9093", wantError: remedy,
+		},
+		"only a local address": {variable: "KAFKA_ADVERTISED_LISTENERS=A://127.0.0.1:9092"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			environ := []string{"KAFKA_CFG_ZOOKEEPER_CONNECT=zk:2181", test.variable}
+			_, err := loadImage(nil, environ...)
+			checkImageError(t, err, test.wantError)
+
+			_, err = loadImage(nil, append(environ, "KAFKA_BROKER_ID=1")...)
+			checkImageError(t, err, "")
+		})
 	}
 }
 
