@@ -101,6 +101,13 @@ var renamedProperties = map[string]string{
 	"ssl.keystore.location":   "ssl.certificate.location",
 }
 
+// inlineStores maps the Java client properties that contain PEM text to those that name a file.
+var inlineStores = map[string]string{
+	"ssl.truststore.certificates":    "ssl.truststore.location",
+	"ssl.keystore.certificate.chain": "ssl.keystore.location",
+	"ssl.keystore.key":               "ssl.keystore.location",
+}
+
 // connectionProperties lists the connection properties that are passed through unchanged.
 var connectionProperties = []string{
 	"security.protocol", "sasl.mechanism", "sasl.username", "sasl.password", "sasl.tokenauth", "sasl.oauthbearer.token",
@@ -199,6 +206,7 @@ func (s Settings) SetFlagDefault(f *pflag.FlagSet, flag, name string) error {
 }
 
 func translateConnectionSettings(java map[string]string) (set []string, err error) {
+	usesTLS := strings.Contains(strings.ToUpper(java["security.protocol"]), "SSL")
 	for name, value := range java {
 		switch {
 		case name == "sasl.jaas.config":
@@ -215,6 +223,10 @@ func translateConnectionSettings(java map[string]string) (set []string, err erro
 						"openssl pkcs12) and set %s", name, kind, renamedProperties[name])
 			}
 			set = append(set, renamedProperties[name]+"="+value)
+		case inlineStores[name] != "" && value != "" && usesTLS:
+			// Ignoring the CAs would trust the system's CAs instead.
+			return nil, fmt.Errorf("%s is not supported: save its PEM text in a file, and set %s",
+				name, inlineStores[name])
 		case name == "ssl.endpoint.identification.algorithm" && value == "":
 			return nil, fmt.Errorf("empty %s would disable host name verification: set "+
 				"enable.ssl.certificate.verification=false to disable verification explicitly", name)

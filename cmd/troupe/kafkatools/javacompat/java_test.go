@@ -147,3 +147,13 @@ func TestMalformedPropertyIsNotPrinted(t *testing.T) {
 		t.Errorf("got error %v, want an error without the password", err)
 	}
 }
+
+func TestCommandConfigRejectsInlineStores(t *testing.T) {
+	for _, name := range []string{"ssl.truststore.certificates", "ssl.keystore.certificate.chain", "ssl.keystore.key"} {
+		_, err := translateConnectionSettings(map[string]string{"security.protocol": "SSL", name: "text"})
+
+		if want := name + " is not supported"; err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("got error %v, want %q", err, want)
+		}
+	}
+}
