@@ -3,7 +3,7 @@
 // Actor runs on every node and is active on the metadata leader. It reaches the rest of the node only through the
 // Node interface, and it owns two deterministic components that use no clock, goroutine or I/O:
 //
-//   - Placer (placer.go) assigns nodes to new topics, added partitions and read replicas.
+//   - Placer (placer.go) assigns nodes to new topics, partitions, voters and read replicas.
 //   - Supervisor (supervisor.go, plan.go) plans the reassignments that repair and rebalance existing partitions.
 //
 // Every decision takes the form of a metadata command. After the command commits, each node's replica manager starts

@@ -122,6 +122,8 @@ type clusterLoad struct {
 	failoverCounts map[nodePair]int
 	// followerCounts counts partitions by preferred leader and follower.
 	followerCounts map[nodePair]int
+	// resizedTopics caches the results of replicasOfTopic.
+	resizedTopics map[string]map[metadata.NodeID]int
 }
 
 type nodePair struct{ first, second metadata.NodeID }
@@ -143,6 +145,7 @@ func newClusterLoad(image *metadata.Image, usable func(metadata.NodeID) bool) *c
 		byNode:         byNode,
 		failoverCounts: make(map[nodePair]int),
 		followerCounts: make(map[nodePair]int),
+		resizedTopics:  make(map[string]map[metadata.NodeID]int),
 	}
 
 	for _, id := range slices.Sorted(maps.Keys(image.Nodes)) {

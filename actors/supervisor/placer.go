@@ -26,6 +26,7 @@ type Request struct {
 	Raised bool `json:"-"`
 
 	ReadReplicas *ReadReplicas `json:"ReadReplicas,omitempty"`
+	Resize       *Resize       `json:"Resize,omitempty"`
 
 	// RecreatePartition is a command without Nodes.
 	RecreatePartition *metadata.RecreatePartition `json:"RecreatePartition,omitempty"`
@@ -186,6 +187,9 @@ func (l *clusterLoad) buildCommand(image *metadata.Image, r Request) (*metadata.
 		c := metadata.AlterReplicas{RaftGroup: p.RaftGroup, ExpectedReplicas: p.ReplicaIDs()}
 		c.Targets, _, err = l.placeReadReplicas(image, p, r.ReadReplicas.Count)
 		return &metadata.Command{AlterReplicas: &c}, err
+	case r.Resize != nil:
+		c, err := l.placeResized(image, r.Resize)
+		return &metadata.Command{AlterReplicas: c}, err
 	case r.RecreatePartition != nil:
 		c := *r.RecreatePartition
 		c.Nodes, err = l.placeRecreated(image, image.RaftGroup(c.RaftGroup))
@@ -229,11 +233,12 @@ func (l *clusterLoad) addCommand(image *metadata.Image, c *metadata.Command) {
 	case c.RecreatePartition != nil:
 		l.addPartitions([][]metadata.NodeID{c.RecreatePartition.Nodes})
 	default:
-		existing := image.RaftGroup(c.AlterReplicas.RaftGroup).Replicas
+		p := image.RaftGroup(c.AlterReplicas.RaftGroup)
 		for _, t := range c.AlterReplicas.Targets {
-			exists := slices.ContainsFunc(existing, func(r metadata.Replica) bool { return r.Node == t.Node })
+			exists := slices.ContainsFunc(p.Replicas, func(r metadata.Replica) bool { return r.Node == t.Node })
 			if node := l.byNode[t.Node]; node != nil && !exists {
 				node.replicas++
+				l.replicasOfTopic(image, p.Topic)[t.Node]++
 			}
 		}
 	}

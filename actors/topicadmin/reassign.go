@@ -24,10 +24,15 @@ type Reassignment struct {
 
 // Reassign validates and commits a reassignment, and pins the result. It overrides a move that the
 // supervisor started concurrently.
-func Reassign(ctx context.Context, c Cluster, r Reassignment) (err error) {
+func Reassign(ctx context.Context, c Cluster, r Reassignment) error {
+	return retryConcurrentChanges(func() error { return tryReassignment(ctx, c, r) })
+}
+
+// retryConcurrentChanges repeats attempt if it fails because the partition's replicas have changed.
+func retryConcurrentChanges(attempt func() error) (err error) {
 	for range maxReassignmentAttempts {
 		// INVALID_REQUEST indicates that ExpectedReplicas did not match.
-		err = tryReassignment(ctx, c, r)
+		err = attempt()
 		if protocol.Code(err) != kerr.InvalidRequest.Code {
 			break
 		}
@@ -35,15 +40,22 @@ func Reassign(ctx context.Context, c Cluster, r Reassignment) (err error) {
 	return err
 }
 
+func findPartition(image *metadata.Image, topic string, index int32) (*metadata.Partition, error) {
+	if image.Topics[topic] == nil {
+		return nil, errUnknownTopic(topic)
+	}
+	p := image.Partition(topic, index)
+	if p == nil {
+		return nil, protocol.Errorf(kerr.UnknownTopicOrPartition, "topic %q has no partition %d", topic, index)
+	}
+	return p, nil
+}
+
 // tryReassignment is one attempt of Reassign, based on the current image.
 func tryReassignment(ctx context.Context, c Cluster, r Reassignment) error {
-	image := c.Image()
-	if image.Topics[r.Topic] == nil {
-		return errUnknownTopic(r.Topic)
-	}
-	p := image.Partition(r.Topic, r.Partition)
-	if p == nil {
-		return protocol.Errorf(kerr.UnknownTopicOrPartition, "topic %q has no partition %d", r.Topic, r.Partition)
+	p, err := findPartition(c.Image(), r.Topic, r.Partition)
+	if err != nil {
+		return err
 	}
 
 	if r.Nodes == nil {

@@ -11,16 +11,24 @@ func testReassignment(s shell) {
 			err:  "placed has no partition 2 (partition count: 2)",
 			code: 2,
 		},
-		expect{line: "topic move placed --replicas 4", err: "placed-0 cannot have 4 replicas", code: 1},
-		expect{line: "topic move placed --replicas 3 --dry-run", out: "TOPIC PARTITION FROM TO placed 0"},
 		expect{line: "topic move placed --to 9 --dry-run", err: "broker 9 not found", code: 1},
-		expect{
-			line: "topic move placed --replicas 4 --dry-run",
-			err:  "placed-0 cannot have 4 replicas: the cluster has 3 available brokers",
-			code: 1,
-		},
-		expect{line: "topic move placed --replicas 3", out: "placed 1"},
 	)
+	if s.kafka != nil {
+		s.checkCommands(
+			expect{line: "topic move placed --replicas 3", err: "list them with --to", code: 1},
+			expect{line: "topic move placed --to 1,2,3", out: "placed 1"},
+		)
+	} else {
+		const tooMany = "placed-0 cannot have 4 replicas: the cluster has nodes for at most 3"
+		s.checkCommands(
+			expect{line: "topic move placed --replicas 4", err: tooMany, code: 1},
+			expect{line: "topic move placed --replicas 4 --dry-run", err: tooMany, code: 1},
+			expect{line: "topic move placed --replicas 3 --dry-run", out: "TOPIC PARTITION FROM TO placed 0"},
+			expect{line: "topic move placed --replicas 1", out: "placed 0", err: "rerun with --yes", code: 1},
+			expect{line: "topic move placed --replicas 3", out: "placed 1"},
+			expect{line: "topic move placed --replicas 3", out: "placed 1", err: "already have 3 replicas"},
+		)
+	}
 	s.awaitOutput(expect{line: "topic describe placed --format awk --section summary"})
 	s.awaitOutput(expect{line: "topic list placed", out: "placed 2 3 0 0"})
 	s.awaitOutput(expect{line: "topic moves placed", out: "TOPIC PARTITION REPLICAS ADDING REMOVING"})

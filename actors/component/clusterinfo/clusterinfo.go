@@ -63,9 +63,11 @@ type DiskUsage struct {
 const DiagnosisTag = 29299
 
 // FindDiagnosisTag returns the value of DiagnosisTag, and whether the tag is present.
-func FindDiagnosisTag(tags *kmsg.Tags) (value []byte, found bool) {
+func FindDiagnosisTag(tags *kmsg.Tags) (value []byte, found bool) { return findTag(tags, DiagnosisTag) }
+
+func findTag(tags *kmsg.Tags, want uint32) (value []byte, found bool) {
 	tags.Each(func(tag uint32, v []byte) {
-		if tag == DiagnosisTag {
+		if tag == want {
 			value = v
 			found = true
 		}

@@ -363,11 +363,3 @@ func TestMetadataVoters(t *testing.T) {
 		t.Errorf("got voters %s, want [2 3 4]", got)
 	}
 }
-
-func TestMetadataListsLaggingISRMembersLast(t *testing.T) {
-	l := clusterinfo.LeaderAndISR{InSync: []metadata.NodeID{1, 3, 2}, CaughtUp: []metadata.NodeID{1, 2}}
-
-	if got := caughtUpFirst(l); !slices.Equal(got, []metadata.NodeID{1, 2, 3}) {
-		t.Errorf("got ISR %v, want [1 2 3]", got)
-	}
-}

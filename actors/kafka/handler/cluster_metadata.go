@@ -385,33 +385,16 @@ func describePartition(c Topology, p *metadata.Partition) kmsg.MetadataResponseT
 		return out
 	}
 
-	isr := caughtUpFirst(leader)
 	out.Leader = int32(leader.Node)
 	out.LeaderEpoch = leader.Epoch
-	out.ISR = brokerIDs(isr)
+	out.ISR = brokerIDs(leader.InSync)
 
 	// List read-only replicas only if all voters are in sync. Otherwise they would appear to count
 	// toward min.insync.replicas.
 	allVotersInSync := len(leader.InSync)+len(readers) == len(out.Replicas)
 	if len(readers) > 0 && allVotersInSync {
 		liveReaders := slices.DeleteFunc(readers, func(n metadata.NodeID) bool { return !c.Alive(n) })
-		out.ISR = brokerIDs(slices.Concat(isr, liveReaders))
+		out.ISR = brokerIDs(slices.Concat(leader.InSync, liveReaders))
 	}
 	return out
-}
-
-// caughtUpFirst returns the ISR with its lagging members last. The protocol has no field for them, but
-// "troupe topic move" must remove them first.
-func caughtUpFirst(l clusterinfo.LeaderAndISR) []metadata.NodeID {
-	if len(l.CaughtUp) == len(l.InSync) {
-		return l.InSync
-	}
-
-	isr := slices.Clone(l.CaughtUp)
-	for _, node := range l.InSync {
-		if !slices.Contains(l.CaughtUp, node) {
-			isr = append(isr, node)
-		}
-	}
-	return isr
 }

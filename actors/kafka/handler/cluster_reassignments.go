@@ -2,10 +2,13 @@ package handler
 
 import (
 	"context"
+	"fmt"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/troupe-mq/troupe/actors/component/clusterinfo"
 	"github.com/troupe-mq/troupe/actors/security/authz"
 	"github.com/troupe-mq/troupe/actors/topicadmin"
 	"github.com/troupe-mq/troupe/protocol"
@@ -28,6 +31,14 @@ func alterPartitionAssignments(c *Call) {
 		ctx, cancel := c.contextWithTimeout(request.TimeoutMillis)
 		defer cancel()
 		requestErr := c.authorizeAlterAndSync(ctx)
+
+		var resize *resizer
+		if tag, found := clusterinfo.FindResizeTag(&request.UnknownTags); found {
+			r.UnknownTags.Set(clusterinfo.ResizeTag, nil)
+			if requestErr == nil {
+				resize, requestErr = newResizer(c, tag)
+			}
+		}
 		if requestErr != nil {
 			r.ErrorCode = requestErr.Kafka.Code
 			r.ErrorMessage = protocol.Detail(requestErr)
@@ -53,7 +64,17 @@ func alterPartitionAssignments(c *Call) {
 					Topic: t.Topic, Partition: p.Partition, Nodes: nodeIDs(p.Replicas),
 					AllowResize: r.AllowReplicationFactorChange, Budget: budget,
 				}
-				tasks = append(tasks, func() { topic.Partitions[i] = c.reassignPartition(ctx, want, rejected) })
+
+				switch {
+				case rejected != nil:
+					topic.Partitions[i] = newReassignmentResult(p.Partition, rejected)
+				case resize == nil:
+					tasks = append(tasks, func() { topic.Partitions[i] = c.reassignPartition(ctx, want) })
+				case resize.request.DryRun: // It does not block, and each partition depends on the earlier ones.
+					topic.Partitions[i] = resize.resizePartition(ctx, want)
+				default:
+					tasks = append(tasks, func() { topic.Partitions[i] = resize.resizePartition(ctx, want) })
+				}
 			}
 			r.Topics = append(r.Topics, topic)
 		}
@@ -65,24 +86,45 @@ func alterPartitionAssignments(c *Call) {
 
 var errDuplicatePartition = protocol.Errorf(kerr.InvalidRequest, "duplicate partition in request")
 
-// reassignPartition submits one reassignment and returns its response entry. If rejected is
-// non-nil, it only reports that error.
+// reassignPartition submits one reassignment and returns its response entry.
 func (c *Call) reassignPartition(
-	ctx context.Context, want topicadmin.Reassignment, rejected *protocol.Error,
+	ctx context.Context, want topicadmin.Reassignment,
 ) kmsg.AlterPartitionAssignmentsResponseTopicPartition {
-	out := kmsg.NewAlterPartitionAssignmentsResponseTopicPartition()
-	out.Partition = want.Partition
-
-	err := error(rejected)
-	if rejected == nil {
-		err = topicadmin.Reassign(ctx, c.Cluster, want)
+	err := topicadmin.Reassign(ctx, c.Cluster, want)
+	out := newReassignmentResult(want.Partition, err)
+	if err != nil {
+		return out
 	}
 
+	out.ErrorMessage = c.warnIfTwoReplicas(want.Topic, len(want.Nodes))
+	if out.ErrorMessage == nil {
+		out.ErrorMessage = noteListedReader(c.Cluster.Image(), want)
+	}
+	return out
+}
+
+// noteListedReader returns a message if a node of a committed reassignment has remained a read
+// replica, and otherwise nil. The operator may have listed it to add a voter.
+func noteListedReader(image *metadata.Image, want topicadmin.Reassignment) *string {
+	p, unknown := partitionByName(image, want.Topic, want.Partition)
+	if unknown != nil {
+		return nil
+	}
+
+	for _, n := range p.ReadOnlyNodes(nil) {
+		if slices.Contains(want.Nodes, n) {
+			return new(fmt.Sprintf("node %d remains a read replica; to add it to the voters, run "+
+				"`troupe topic promote %s %d %[1]d`", n, p.Topic, p.Index))
+		}
+	}
+	return nil
+}
+
+func newReassignmentResult(partition int32, err error) kmsg.AlterPartitionAssignmentsResponseTopicPartition {
+	out := kmsg.NewAlterPartitionAssignmentsResponseTopicPartition()
+	out.Partition = partition
 	out.ErrorCode = protocol.Code(err)
 	out.ErrorMessage = protocol.Detail(err)
-	if err == nil {
-		out.ErrorMessage = c.warnIfTwoReplicas(want.Topic, len(want.Nodes))
-	}
 	return out
 }
 

@@ -47,6 +47,8 @@ func (l *loggingCluster) Place(ctx context.Context, r supervisor.Request) (metad
 		changes = append(changes, topicCreated(r.CreateTopic, r.Partitions, r.ReplicationFactor))
 	case r.CreatePartitions != nil:
 		changes = append(changes, partitionsAdded(l.Image(), r.CreatePartitions, r.Partitions))
+	case r.Resize != nil:
+		changes = append(changes, partitionResized(l.Image(), r.Resize))
 	}
 
 	result, err := l.Cluster.Place(ctx, r)
@@ -179,6 +181,12 @@ func replicasChanged(image *metadata.Image, c *metadata.AlterReplicas) adminChan
 	}
 	change := newAdminChange("partition.reassigned", "partition reassignment requested", "voters", nodes)
 	change.attrs = append(change.attrs, partitionAttrs(image, c.RaftGroup)...)
+	return change
+}
+
+func partitionResized(image *metadata.Image, r *supervisor.Resize) adminChange {
+	change := newAdminChange("partition.reassigned", "partition reassignment requested", "replication_factor", r.Voters)
+	change.attrs = append(change.attrs, partitionAttrs(image, r.RaftGroup)...)
 	return change
 }
 

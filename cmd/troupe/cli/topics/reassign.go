@@ -1,7 +1,6 @@
 package topics
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -11,7 +10,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/troupe-mq/troupe/actors/monitoring/diagnosis"
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
 )
 
@@ -43,7 +41,7 @@ func moveCommand(t *cli.Tool) *cobra.Command {
 
 	c.Flags().Int32SliceVar(&o.to, "to", nil, "target broker IDs, starting with the preferred leader")
 	c.Flags().IntVarP(&o.replicas, "replicas", "r", 0,
-		"new replication factor; existing replicas are retained where possible")
+		"new replication factor; the cluster selects the brokers (Troupe only)")
 	c.Flags().Int32SliceVarP(&o.partitions, "partition", "p", nil, "partitions to reassign (default: all)")
 	c.Flags().BoolVar(&o.cancel, "cancel", false, "cancel reassignments in progress")
 	o.approval.AddConditionalFlags(c, "if the replication factor decreases")
@@ -59,6 +57,8 @@ type moveRow struct {
 	Error     string  `json:"error,omitempty" table:"-"`
 }
 
+func (r moveRow) name() string { return cli.PartitionName(r.Topic, r.Partition) }
+
 func (o *moveOptions) run(ctx context.Context, s *cli.Session, names []string) error {
 	modes := []bool{o.to != nil, o.replicas > 0, o.cancel}
 	chosen := slices.DeleteFunc(modes, func(on bool) bool { return !on })
@@ -66,18 +66,15 @@ func (o *moveOptions) run(ctx context.Context, s *cli.Session, names []string) e
 		return cli.Usagef("specify exactly one of --to ID,ID…, --replicas N or --cancel")
 	}
 
-	rows, err := o.planMoves(ctx, s, names)
+	rows, err := o.selectPartitions(ctx, s, names)
 	if err != nil {
 		return err
 	}
-
-	removesReplicas := slices.ContainsFunc(rows, func(r moveRow) bool { return len(r.To) < len(r.From) })
-	if o.cancel || !removesReplicas {
-		o.approval.AutoApprove()
-	} else if o.approval.PlanOnly() {
-		s.Notef("this plan reduces the number of replicas, which can reduce fault tolerance")
+	if o.replicas > 0 {
+		return o.resize(ctx, s, rows)
 	}
-	if o.approval.PlanOnly() {
+
+	if o.isPlanOnly(s, rows) {
 		if err := checkBrokersExist(ctx, s, rows); err != nil {
 			return err
 		}
@@ -93,34 +90,49 @@ func (o *moveOptions) run(ctx context.Context, s *cli.Session, names []string) e
 		return err
 	}
 
-	var failed []cli.Result
 	for i := range rows {
 		r := &rows[i]
 		a := responses[r.Topic][r.Partition]
 		nothingToCancel := o.cancel && errors.Is(a.Err, kerr.NoReassignmentInProgress)
 		if a.Err != nil && !nothingToCancel {
 			r.Error = cli.DescribeError(a.Err, a.ErrMessage)
-			failed = append(failed, cli.Result{Name: cli.PartitionName(r.Topic, r.Partition), Error: r.Error})
 		} else if a.ErrMessage != "" {
-			s.Notef("%s: %s", cli.Sanitize(cli.PartitionName(r.Topic, r.Partition)), cli.Sanitize(a.ErrMessage))
+			s.Notef("%s: %s", cli.Sanitize(r.name()), cli.Sanitize(a.ErrMessage))
 		}
 	}
-	return errors.Join(s.PrintRows(rows), cli.JoinFailures(failed))
+	return printMoves(s, rows)
 }
 
-// planMoves returns the target replicas of the selected partitions. A nil target cancels a
-// reassignment.
-func (o *moveOptions) planMoves(ctx context.Context, s *cli.Session, names []string) (rows []moveRow, err error) {
+// isPlanOnly reports whether the command must only print the plan, because this is a dry run or the
+// plan removes replicas without approval.
+func (o *moveOptions) isPlanOnly(s *cli.Session, plan []moveRow) bool {
+	removesReplicas := slices.ContainsFunc(plan, func(r moveRow) bool { return len(r.To) < len(r.From) })
+	if o.cancel || !removesReplicas {
+		o.approval.AutoApprove()
+	} else if o.approval.PlanOnly() {
+		s.Notef("this plan reduces the number of replicas, which can reduce fault tolerance")
+	}
+	return o.approval.PlanOnly()
+}
+
+// printMoves prints the submitted moves, and returns an error that lists the rejected ones.
+func printMoves(s *cli.Session, rows []moveRow) error {
+	var results []cli.Result
+	for _, r := range rows {
+		results = append(results, cli.Result{Name: r.name(), Error: r.Error})
+	}
+	return errors.Join(s.PrintRows(rows), cli.JoinFailures(results))
+}
+
+// selectPartitions returns the selected partitions in order, with the value of --to as their
+// target. A nil target cancels a reassignment.
+func (o *moveOptions) selectPartitions(ctx context.Context, s *cli.Session, names []string) ([]moveRow, error) {
 	details, err := s.DescribeTopics(ctx, names...)
 	if err != nil {
 		return nil, err
 	}
-	all, err := s.Admin.BrokerMetadata(ctx)
-	if err != nil {
-		return nil, err
-	}
 
-	placer := newReplicaPlacer(all.Brokers, details)
+	var rows []moveRow
 	for _, d := range details.Sorted() {
 		if d.Err != nil {
 			return nil, cli.ItemError(d.Topic, d.Err)
@@ -136,13 +148,7 @@ func (o *moveOptions) planMoves(ctx context.Context, s *cli.Session, names []str
 			if o.partitions != nil && !slices.Contains(o.partitions, p.Partition) {
 				continue
 			}
-			row := moveRow{Topic: d.Topic, Partition: p.Partition, From: cloneNonNil(p.Replicas), To: o.to}
-			if o.replicas > 0 {
-				if row.To, err = placer.chooseReplicas(p, o.replicas); err != nil {
-					return nil, err
-				}
-			}
-			rows = append(rows, row)
+			rows = append(rows, moveRow{Topic: d.Topic, Partition: p.Partition, From: cloneNonNil(p.Replicas), To: o.to})
 		}
 	}
 	return rows, nil
@@ -167,82 +173,6 @@ func checkBrokersExist(ctx context.Context, s *cli.Session, rows []moveRow) erro
 		}
 	}
 	return nil
-}
-
-// replicaPlacer tracks the candidate brokers and their replica counts for the selected topics.
-type replicaPlacer struct {
-	all  kadm.BrokerDetails
-	load map[int32]int
-}
-
-func newReplicaPlacer(all kadm.BrokerDetails, topics kadm.TopicDetails) *replicaPlacer {
-	b := &replicaPlacer{all: all, load: map[int32]int{}}
-	for _, d := range topics {
-		for _, p := range d.Partitions {
-			for _, id := range p.Replicas {
-				b.load[id]++
-			}
-		}
-	}
-	return b
-}
-
-// chooseReplicas selects n brokers for a partition. It retains the leader first, then in-sync
-// replicas. Each new replica goes to the least-used rack and then to the least-loaded broker.
-func (r *replicaPlacer) chooseReplicas(p kadm.PartitionDetail, n int) ([]int32, error) {
-	to := cloneNonNil(p.Replicas)
-	for len(to) > n {
-		out := slices.MinFunc(to, func(x, y int32) int {
-			return cmp.Compare(retainPriority(p, x), retainPriority(p, y))
-		})
-		to = slices.DeleteFunc(to, func(id int32) bool { return id == out })
-		r.load[out]--
-	}
-
-	for len(to) < n {
-		var candidates []kadm.BrokerDetail
-		racks := map[string]int{}
-		for _, d := range r.all {
-			if slices.Contains(to, d.NodeID) {
-				racks[rackOf(d)]++
-			} else {
-				candidates = append(candidates, d)
-			}
-		}
-		if len(candidates) == 0 {
-			return nil, cli.Failf("%s cannot have %d replicas: the cluster has %s",
-				cli.Sanitize(cli.PartitionName(p.Topic, p.Partition)),
-				n, diagnosis.Count(len(r.all), "available broker"))
-		}
-
-		best := slices.MinFunc(candidates, func(x, y kadm.BrokerDetail) int {
-			return cmp.Or(cmp.Compare(racks[rackOf(x)], racks[rackOf(y)]),
-				cmp.Compare(r.load[x.NodeID], r.load[y.NodeID]), cmp.Compare(x.NodeID, y.NodeID))
-		})
-		to = append(to, best.NodeID)
-		r.load[best.NodeID]++
-	}
-	return to, nil
-}
-
-func rackOf(d kadm.BrokerDetail) string {
-	if d.Rack == nil {
-		return ""
-	}
-	return *d.Rack
-}
-
-// retainPriority ranks a replica when shrinking an assignment; the lowest is removed first.
-func retainPriority(p kadm.PartitionDetail, id int32) int {
-	if id == p.Leader {
-		return len(p.ISR) + 1
-	}
-
-	// Troupe lists the lagging members of the ISR last. Writes would pause if a quorum needed them.
-	if position := slices.Index(p.ISR, id); position >= 0 {
-		return len(p.ISR) - position
-	}
-	return -slices.Index(p.Replicas, id)
 }
 
 type reassignmentRow struct {
