@@ -61,6 +61,7 @@ var FlagAliases = map[string][]FlagAlias{
 		groupAlias,
 		{Name: "members", Flag: "section", Value: "members"},
 		{Name: "offsets", Flag: "section", Value: "lag"},
+		{Name: "print-summary", Shorthand: "s", Flag: "section", Value: "summary"},
 	},
 	"group list": {{Name: "states", Flag: "state"}},
 	"group reset": {

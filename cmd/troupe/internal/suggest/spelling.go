@@ -35,6 +35,7 @@ var CommandFlagHints = map[string]map[string]string{
 		"J":          "use --format json",
 		"K":          keyFormatHint,
 		"print-keys": keyFormatHint,
+		"q":          "omit it, and use 2>/dev/null to hide everything except the records",
 		"tail":       "use --offset -N --exit for the last N records of each partition",
 	},
 	"group reset": {

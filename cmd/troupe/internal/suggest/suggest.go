@@ -30,6 +30,8 @@ var Equivalents = map[string]string{
 	"alter topic":                            "topic alter",
 	"client-metrics":                         "config describe client-metrics",
 	"cluster config":                         "config",
+	"cluster config get":                     "config describe broker all",
+	"cluster config set":                     "config alter broker all --set NAME=VALUE",
 	"cluster info":                           "broker list",
 	"cluster logdirs":                        "broker storage",
 	"cluster metadata":                       "broker list",
