@@ -35,6 +35,11 @@ func ParsePosition(s string, now time.Time) (Position, error) {
 		return Position{From: adminclient.AtTime, N: t.UnixMilli()}, err
 	}
 
+	// Unlike a number, a date cannot be mistaken for an offset, so its @ is optional.
+	if t, ok := parseDate(s); ok {
+		return Position{From: adminclient.AtTime, N: t.UnixMilli()}, nil
+	}
+
 	n, err := strconv.ParseInt(s, 10, 64)
 	switch {
 	case err != nil:
@@ -55,17 +60,24 @@ func ParseTime(s string, now time.Time) (time.Time, error) {
 	if ms, err := strconv.ParseInt(s, 10, 64); err == nil {
 		return time.UnixMilli(ms), nil
 	}
-
-	for _, layout := range []string{
-		time.RFC3339Nano, "2006-01-02T15:04:05.999", "2006-01-02 15:04:05", "2006-01-02T15:04", time.DateOnly,
-	} {
-		if t, err := time.Parse(layout, s); err == nil {
-			return t, nil
-		}
+	if t, ok := parseDate(s); ok {
+		return t, nil
 	}
 	return time.Time{},
 		fmt.Errorf("invalid time %q: expected 2026-01-31, 2026-01-31T12:00:00Z, an age such as 1h30m, or "+
 			"Unix milliseconds", s)
+}
+
+// parseDate parses a date with an optional time of day.
+func parseDate(s string) (time.Time, bool) {
+	for _, layout := range []string{
+		time.RFC3339Nano, "2006-01-02T15:04:05.999", "2006-01-02 15:04:05", "2006-01-02T15:04", time.DateOnly,
+	} {
+		if t, err := time.Parse(layout, s); err == nil {
+			return t, true
+		}
+	}
+	return time.Time{}, false
 }
 
 // parseRange parses FROM or FROM:TO. Timestamps contain colons, so it first tries to parse s as a

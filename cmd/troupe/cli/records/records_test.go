@@ -34,6 +34,9 @@ func TestParseRange(t *testing.T) {
 		"@1h:0s":               {at('t', hour), new(at('t', now.UnixMilli()))},
 		"@2026-01-31T12:00:00": {at('t', noon), nil},
 		"@2026-01-31T12:00:00Z:2026-01-31T12:00:01Z": {at('t', noon), new(at('t', noon+1000))},
+		"2026-01-31T12:00:00Z":                       {at('t', noon), nil},
+		"2026-01-31T12:00:00Z:end":                   {at('t', noon), end},
+		"1769860800000":                              {at('o', noon), nil},
 		"@1769860800000:@1769860801000":              {at('t', noon), new(at('t', noon+1000))},
 	} {
 		from, to, err := parseRange(s, now)
