@@ -77,12 +77,13 @@ func TestDevLeaderSelectionDuringMetadataFailover(t *testing.T) {
 	checkEqual(t, "leader after the transfer", s.leader(), target)
 }
 
-// Commands send requests to these addresses, and any process can bind a stopped node's port.
+// Commands send requests to these addresses, and any process can bind a stopped node's port. The
+// list needs no token, because commands do not know it.
 func TestDevListsOnlyRunningNodes(t *testing.T) {
 	longtest.Require(t)
 	t.Parallel()
 
-	s := startDevCluster(t)
+	s := startDevCluster(t, "--sasl")
 	s.post("/kill?node=1", 204)
 
 	resp, err := http.Get(s.Faults + "/nodes")

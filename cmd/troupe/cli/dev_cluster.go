@@ -2,10 +2,12 @@ package cli
 
 import (
 	"encoding/json"
+	"errors"
 	"io"
 	"net"
 	"net/http"
 	"net/netip"
+	"os"
 	"slices"
 	"strings"
 	"time"
@@ -29,7 +31,7 @@ const (
 )
 
 // addDevNodes adds the running nodes of the development cluster to the bootstrap servers in s, if
-// the command would otherwise use the default address and that node is down.
+// the command would otherwise use the default address and that node is down or paused.
 func (t *Tool) addDevNodes(s settings) {
 	configured, err := t.configuredSettings()
 	if _, hasServers := configured["bootstrap.servers"]; err != nil || hasServers {
@@ -42,13 +44,12 @@ func (t *Tool) addDevNodes(s settings) {
 }
 
 // findDevNodes returns the other running nodes of the development cluster whose first node is
-// first. It returns nil if first accepts connections, or no such cluster runs.
+// first. It returns nil if first is responsive, or no such cluster runs.
 //
 // The ports of the other nodes are predictable, but another cluster could be using them. Only the
 // process that started the nodes knows which ones belong together.
 func findDevNodes(first, faultAPI string) []string {
-	if conn, err := net.DialTimeout("tcp", first, devLookupTimeout); err == nil {
-		_ = conn.Close() // Nothing was sent.
+	if isResponsive(first) {
 		return nil
 	}
 
@@ -74,4 +75,21 @@ func findDevNodes(first, faultAPI string) []string {
 		address, err := netip.ParseAddrPort(node)
 		return err != nil || !address.Addr().IsLoopback() || node == first
 	})
+}
+
+// isResponsive reports whether a running process serves address. The kernel also accepts
+// connections for a paused process, but only a running process closes them after an EOF. This works
+// with any security protocol.
+func isResponsive(address string) bool {
+	conn, err := net.DialTimeout("tcp", address, devLookupTimeout)
+	if err != nil {
+		return false
+	}
+	defer conn.Close()
+
+	// If these calls fail, the peer has reset the connection, and the read returns immediately.
+	_ = conn.SetReadDeadline(time.Now().Add(devLookupTimeout))
+	_ = conn.(*net.TCPConn).CloseWrite()
+	_, err = conn.Read(make([]byte, 1))
+	return !errors.Is(err, os.ErrDeadlineExceeded)
 }

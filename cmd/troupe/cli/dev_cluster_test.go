@@ -2,6 +2,7 @@ package cli
 
 import (
 	"encoding/json"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"slices"
@@ -14,12 +15,22 @@ func TestFindDevNodesStaysWithinCluster(t *testing.T) {
 	defer server.Close()
 	up := server.Listener.Addr().String()
 
+	// As for a paused process, only the kernel accepts this listener's connections.
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer listener.Close()
+	paused := listener.Addr().String()
+
 	for _, test := range []struct {
 		name, first string
 		response    any
 		want        []string
 	}{
 		{name: "first node down", first: down, response: DevNodes{First: down, Running: []string{second}},
+			want: []string{second}},
+		{name: "first node paused", first: paused, response: DevNodes{First: paused, Running: []string{paused, second}},
 			want: []string{second}},
 		{name: "first node up", first: up, response: DevNodes{First: up, Running: []string{second}}},
 		{name: "other cluster", first: down, response: DevNodes{First: second, Running: []string{second}}},

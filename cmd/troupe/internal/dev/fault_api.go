@@ -85,7 +85,6 @@ func (c *cluster) serveFaultAPI(nodes []Node) (closeServer func(), err error) {
 	m.HandleFunc("GET /{$}", httpauth.RequireLocal(func(w http.ResponseWriter, _ *http.Request) {
 		fmt.Fprintf(w, faultAPIHelp, c.options.faultAPIAddress())
 	}))
-	m.HandleFunc("GET "+cli.DevNodesPath, httpauth.RequireLocal(c.handleGetNodes))
 	m.HandleFunc("GET /leader", httpauth.RequireLocal(c.handleGetLeader))
 	m.HandleFunc("POST /reset", httpauth.RequireLocal(c.handleReset))
 
@@ -105,14 +104,19 @@ func (c *cluster) serveFaultAPI(nodes []Node) (closeServer func(), err error) {
 		}))
 	}
 
-	handler := faultinject.RequireToken(c.options.Secure.faultToken(), m)
+	// The node list needs no token. It reveals only local ports, and a command must not send a
+	// password to whichever process has this port.
+	handler := http.NewServeMux()
+	handler.HandleFunc("GET "+cli.DevNodesPath, httpauth.RequireLocal(c.handleGetNodes))
+	handler.Handle("/", faultinject.RequireToken(c.options.Secure.faultToken(), m))
+
 	s := &http.Server{Handler: handler, ReadHeaderTimeout: 5 * time.Second}
 	go func() { _ = s.Serve(l) }() // Serve returns when the server is closed.
 	return func() { _ = s.Close() }, nil
 }
 
-// handleGetNodes lets commands without an address find the cluster while its first node is down.
-// It omits stopped nodes, because any process can bind their ports.
+// handleGetNodes lets commands without an address find the cluster while its first node is down
+// or paused. It omits stopped nodes, because any process can bind their ports.
 func (c *cluster) handleGetNodes(w http.ResponseWriter, _ *http.Request) {
 	nodes := cli.DevNodes{First: c.nodes[0].kafkaAddress()}
 	for _, n := range c.nodes {
