@@ -12,7 +12,6 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/internal/stall"
 	"github.com/troupe-mq/troupe/actors/security/preauth"
-	"github.com/troupe-mq/troupe/actors/web/internal/httplimit"
 	"github.com/troupe-mq/troupe/storage/panics"
 )
 
@@ -24,6 +23,11 @@ const (
 	idleTimeout      = 2 * time.Minute
 	maxHeaderBytes   = 64 << 10 // browsers send the cookies of every service on the host
 	maxHeaderFields  = 200      // distinct names
+
+	// handshakeStepTimeout limits each wait for a new TLS client, up to the start of its first
+	// request. A host that opens hundreds of connections together needs seconds for each step.
+	// Stalled handshakes can be evicted, so they cannot lock out other clients meanwhile.
+	handshakeStepTimeout = 30 * time.Second
 )
 
 // limitedListener allows at most maxConnections. When full, it evicts a connection from the address
@@ -99,7 +103,7 @@ func (h *serverLogHandler) Handle(ctx context.Context, r slog.Record) error {
 // a handshake slot does not count against the client.
 func (c *limitedConn) Read(b []byte) (int, error) {
 	if c.inHandshake {
-		_ = c.SetReadDeadline(time.Now().Add(httplimit.ReadTimeout)) // the read reports a closed connection
+		_ = c.SetReadDeadline(time.Now().Add(handshakeStepTimeout)) // the read reports a closed connection
 	}
 	return c.Conn.Read(b)
 }

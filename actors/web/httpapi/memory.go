@@ -50,13 +50,16 @@ func (c *meteredConn) openAccount(ctx context.Context, login *reqmem.Budget) con
 // Read implements net.Conn. It reports its own failures as io.EOF, for which net/http closes the
 // connection without a response.
 func (c *meteredConn) Read(b []byte) (int, error) {
-	if encrypted, ok := c.Conn.(*tls.Conn); ok && c.tlsState == nil {
-		if !c.handshake(encrypted) {
-			return 0, io.EOF
-		}
+	encrypted, isTLS := c.Conn.(*tls.Conn)
+	needsHandshake := isTLS && c.tlsState == nil
+	if needsHandshake && !c.handshake(encrypted) {
+		return 0, io.EOF
 	}
 
 	n, readErr := c.Conn.Read(b)
+	if needsHandshake && n > 0 { // the header timeout starts with the first request
+		_ = c.SetReadDeadline(time.Now().Add(httplimit.ReadTimeout)) // the next read reports a closed connection
+	}
 	if n == 0 || c.inHandler.Load() {
 		return n, readErr
 	}
@@ -71,7 +74,8 @@ func (c *meteredConn) Read(b []byte) (int, error) {
 	return n, readErr
 }
 
-// handshake reports whether the TLS handshake succeeded. If so, it restarts the header timeout.
+// handshake reports whether the TLS handshake succeeded. If so, it sets the deadline for the start
+// of the first request.
 func (c *meteredConn) handshake(encrypted *tls.Conn) bool {
 	ctx, cancel := context.WithTimeout(c.login, handshakeTimeout)
 	defer cancel()
@@ -83,7 +87,7 @@ func (c *meteredConn) handshake(encrypted *tls.Conn) bool {
 	if err == nil {
 		c.raw.listener.limiter.Advance(c.raw)
 		c.tlsState = new(encrypted.ConnectionState())
-		return c.SetReadDeadline(time.Now().Add(httplimit.ReadTimeout)) == nil
+		return c.SetReadDeadline(time.Now().Add(handshakeStepTimeout)) == nil
 	}
 
 	if notTLS, ok := errors.AsType[tls.RecordHeaderError](err); ok && notTLS.Conn != nil {

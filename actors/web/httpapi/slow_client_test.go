@@ -156,8 +156,8 @@ func TestHandshakeReadTimeoutExcludesQueueing(t *testing.T) {
 			s, l := servePipes(t, certSource.TLS, func(http.ResponseWriter, *http.Request) {})
 			start := time.Now()
 			_, _ = io.ReadAll(l.dial())
-			if waited := time.Since(start); waited != httplimit.ReadTimeout {
-				t.Errorf("a silent client was disconnected after %v, want %v", waited, httplimit.ReadTimeout)
+			if waited := time.Since(start); waited != handshakeStepTimeout {
+				t.Errorf("a silent client was disconnected after %v, want %v", waited, handshakeStepTimeout)
 			}
 			for range preauth.HalfCPUs() {
 				s.listener.handshakes.Acquire(netip.Addr{}, nil)
