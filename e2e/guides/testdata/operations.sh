@@ -120,9 +120,9 @@ await '^4 +yes' troupe cluster moves
 await_moves
 @run scaling troupe cluster moves
 @run scaling node-$n/troupe.yaml
-troupe topic move orders --partition 0 --to 1,2,3 --yes > ~/output 2>&1
-await_moves
 @run scaling --read-replicas
+await_moves
+@run scaling topic promote
 await_moves
 troupe topic alter orders --read-replicas 0 > ~/output 2>&1
 await_moves
