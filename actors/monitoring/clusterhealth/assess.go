@@ -363,7 +363,7 @@ func (snap Snapshot) assessPartition(part *metadata.Partition, c *Cluster) {
 		})
 	}
 
-	switch lagging := notInSync(part, leader); {
+	switch lagging := snap.notInSync(part, leader); {
 	case !leader.Known:
 		c.Partitions.Leaderless++
 		up := snap.votersUp(part)
@@ -428,12 +428,24 @@ func (snap Snapshot) votersUp(part *metadata.Partition) (up []metadata.NodeID) {
 
 // notInSync returns the nodes of a partition's voters that are not in sync. It omits pending
 // voters while the other voters keep the ISR at its expected size, as in a normal reassignment.
-func notInSync(part *metadata.Partition, l Leader) (lagging []metadata.NodeID) {
+//
+// Only the metadata shows that a loss is repaired. A new leader presumes that its voters are in
+// sync, and an ISR does not distinguish a lost replica from its replacement on the same node.
+func (snap Snapshot) notInSync(part *metadata.Partition, l Leader) (lagging []metadata.NodeID) {
+	isLostVoter := func(r metadata.Replica) bool {
+		return r.Role == metadata.Voter && r.HasJoined() && snap.Image.IsReplicaLost(r)
+	}
+	isRebuilding := slices.ContainsFunc(part.Leaving, isLostVoter)
+
 	var pending []metadata.NodeID
 	for _, r := range part.Replicas {
 		switch {
-		case r.Role != metadata.Voter || slices.Contains(l.InSync, r.Node):
-			// The replica is in sync, or is not a voter and does not belong in the ISR.
+		case r.Role != metadata.Voter:
+			// Only voters belong in the ISR.
+		case isLostVoter(r), isRebuilding && !r.HasJoined():
+			lagging = append(lagging, r.Node)
+		case slices.Contains(l.InSync, r.Node):
+			// The voter is in sync.
 		case r.Pending:
 			pending = append(pending, r.Node)
 		default:

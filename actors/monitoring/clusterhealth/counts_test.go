@@ -90,6 +90,9 @@ func TestCauseHistoryAddsConfirmedZeros(t *testing.T) {
 	check(Report{Node: 1, Incomplete: true})
 	check(Report{Node: 1}, "disk-low 1 critical: 0")
 
+	// A node is removed only after its replicas.
+	s.Image.Meta = nil
+	s.Image.Topics = nil
 	delete(s.Image.Nodes, 1)
 	check(Report{Node: 1})
 }

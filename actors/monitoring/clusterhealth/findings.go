@@ -108,7 +108,7 @@ func (snap Snapshot) PartitionEvidence(part *metadata.Partition) diagnosis.Parti
 	if l := snap.leaderWithQuorum(part); l.Known {
 		e.Leader = int32(l.Node)
 		e.InSync = len(l.InSync)
-		e.OutOfSync = nodeIDs(notInSync(part, l))
+		e.OutOfSync = nodeIDs(snap.notInSync(part, l))
 	} else if awaited := snap.awaitedNodes(part); awaited != nil {
 		e.AwaitedNodes = nodeIDs(awaited)
 	}

@@ -143,13 +143,15 @@ func TestAssessUnderReplicatedWithPendingVoter(t *testing.T) {
 		inSync  []metadata.NodeID
 		want    int
 	}{
-		"disk replacement":      {[]metadata.Replica{{Node: 3, Lost: true}}, []metadata.NodeID{1, 2}, 1},
-		"replacement caught up": {[]metadata.Replica{{Node: 3, Lost: true}}, []metadata.NodeID{1, 2, 3}, 0},
-		"lost voter removed":    {nil, []metadata.NodeID{1, 2}, 1},
-		"source out of sync":    {[]metadata.Replica{{Node: 4}}, []metadata.NodeID{1, 2}, 1},
-		"source in sync":        {[]metadata.Replica{{Node: 4}}, []metadata.NodeID{1, 2, 4}, 0},
+		"disk replacement":     {[]metadata.Replica{{Node: 3, Lost: true}}, []metadata.NodeID{1, 2}, 1},
+		"lost voter announced": {[]metadata.Replica{{Node: 3, Lost: true}}, []metadata.NodeID{1, 2, 3}, 1},
+		"lost voter removed":   {nil, []metadata.NodeID{1, 2}, 1},
+		"source out of sync":   {[]metadata.Replica{{Node: 4}}, []metadata.NodeID{1, 2}, 1},
+		"source in sync":       {[]metadata.Replica{{Node: 4}}, []metadata.NodeID{1, 2, 4}, 0},
 	} {
 		s := newTestCluster(t)
+		s.Image.Nodes[4] = &metadata.Node{ID: 4}
+		s.Reports[4] = Report{Node: 4}
 		p := s.Image.Partition("t", 0)
 		p.Replicas[2].Pending, p.Leaving = true, tc.leaving
 		s.leaders[p.RaftGroup] = Leader{Known: true, Node: 1, InSync: tc.inSync}
