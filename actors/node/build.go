@@ -417,6 +417,16 @@ func (b *builder) initManagers() (err error) {
 	return nil
 }
 
+// tlsListeners returns the names of the Kafka listeners that use TLS.
+func (b *builder) tlsListeners() (names []string) {
+	for _, l := range b.config.Listeners {
+		if secured := b.security.Listener(l.Name); secured != nil && secured.Protocol.TLS() {
+			names = append(names, l.Name)
+		}
+	}
+	return names
+}
+
 func (b *builder) initObserver() {
 	b.observer = status.New(b.nodeCtx, status.Options{
 		LeaderClient:  b.LeaderClient,
@@ -425,6 +435,7 @@ func (b *builder) initObserver() {
 		Server:        b.server,
 		Handlers:      b.handlers,
 		Listeners:     b.security,
+		TLSListeners:  b.tlsListeners(),
 		StartupFile:   b.config.StartupFile,
 		Mirrors:       b.mirrors,
 		Registry:      b.services,

@@ -34,7 +34,8 @@ func statusCommand(a *adminClient) *cobra.Command {
 	var asJSON bool
 	c := &cobra.Command{
 		Use: "status", Short: "Show cluster health, nodes, leader counts and current problems", Args: cobra.NoArgs,
-		Long: "Show cluster health. Exit with code 1 if the cluster is not healthy.",
+		Long: `Show cluster health. Exit with code 1 if the cluster is not healthy.
+Also warn about advertised Kafka addresses that do not respond to this machine. They do not affect the exit code.`,
 		RunE: func(c *cobra.Command, _ []string) error {
 			var raw json.RawMessage
 			if err := a.requestJSON(c.Context(), http.MethodGet, "/admin/status", nil, &raw); err != nil {
@@ -45,10 +46,12 @@ func statusCommand(a *adminClient) *cobra.Command {
 				return runtimeError{err}
 			}
 
-			if asJSON {
-				fmt.Fprintln(c.OutOrStdout(), string(raw))
-			} else {
+			unreachable := findUnreachableAddresses(c.Context(), status.Nodes, listenerProbeTimeout)
+			if !asJSON {
 				printStatus(c.OutOrStdout(), status)
+				printUnreachableAddresses(c.OutOrStdout(), unreachable)
+			} else if err := printStatusJSON(c.OutOrStdout(), raw, unreachable); err != nil {
+				return runtimeError{err}
 			}
 
 			if !status.Healthy {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"encoding/json"
 	"fmt"
 	"io"
 	"maps"
@@ -68,6 +69,24 @@ func printStatus(out io.Writer, c adminapi.ClusterStatus) {
 		row.print(w)
 	}
 	w.Flush()
+}
+
+// printStatusJSON prints the response of the admin API with the unreachable addresses. It retains
+// the fields that only a newer node knows.
+func printStatusJSON(out io.Writer, response json.RawMessage, unreachable []unreachableAddress) error {
+	var fields map[string]json.RawMessage
+	if err := json.Unmarshal(response, &fields); err != nil {
+		return err
+	}
+
+	document := map[string]any{"unreachable_addresses": unreachable}
+	for name, value := range fields {
+		document[name] = value
+	}
+
+	encoder := json.NewEncoder(out)
+	encoder.SetIndent("", "  ")
+	return encoder.Encode(document)
 }
 
 // printRecoveringNodes prints the progress of the catch-ups and rebuilds, if any.

@@ -956,6 +956,12 @@ components:
         evidence: {type: [array, "null"], items: {type: string}}
         remedies: {type: [array, "null"], items: {type: string}}
         nodes: {type: [array, "null"], items: {type: integer, format: int32}}
+    Listener:
+      type: object
+      properties:
+        name: {type: string}
+        address: {type: string}
+        tls: {type: boolean}
     LostReplica:
       type: object
       properties:
@@ -1122,6 +1128,7 @@ components:
         leaders: {type: integer, format: int64}
         disk_used_bytes: {type: integer, format: int64}
         disk_free_bytes: {type: integer, format: int64}
+        listeners: {type: [array, "null"], items: {$ref: "#/components/schemas/Listener"}}
     NodeLoad:
       type: object
       properties:

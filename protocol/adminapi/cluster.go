@@ -35,6 +35,15 @@ type NodeHealth struct {
 	Leaders          int    `json:"leaders"`
 	DiskUsedBytes    int64  `json:"disk_used_bytes"`
 	DiskFreeBytes    int64  `json:"disk_free_bytes"`
+	// Listeners is empty if the node is down or unresponsive.
+	Listeners []Listener `json:"listeners,omitempty"`
+}
+
+// Listener is an advertised Kafka listener.
+type Listener struct {
+	Name    string `json:"name"`
+	Address string `json:"address"` // host:port
+	TLS     bool   `json:"tls"`
 }
 
 // RecoveringNode is the progress of a node's catch-up or rebuild.

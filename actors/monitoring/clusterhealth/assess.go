@@ -98,13 +98,21 @@ type Node struct {
 	State            string // administrative state
 	Version          string
 	Rack             string
-	Kafka            string // its first advertised listener
+	Kafka            string     // its first advertised listener
+	Listeners        []Listener // nil without the node's report
 	MetadataVoter    bool
 	Replicas         int // partition replicas assigned in the metadata
 	PreferredLeaders int
 	Leaders          int
 	DiskUsed         int64
 	DiskFree         int64
+}
+
+// Listener is an advertised Kafka listener.
+type Listener struct {
+	Name    string
+	Address string // host:port
+	TLS     bool
 }
 
 // Partitions holds partition counts. The metadata Raft group is not a partition, so all counts
@@ -294,6 +302,9 @@ func (snap Snapshot) assessNode(n *metadata.Node, c *Cluster) Node {
 
 	if len(n.Listeners) > 0 {
 		out.Kafka = net.JoinHostPort(n.Listeners[0].Host, strconv.Itoa(int(n.Listeners[0].Port)))
+	}
+	if responded {
+		out.Listeners = advertisedListeners(n, r)
 	}
 
 	problem := func(k Kind, format string, args ...any) {

@@ -11,6 +11,16 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
+// advertisedListeners combines a node's registered listeners with their reported protocols.
+func advertisedListeners(n *metadata.Node, r Report) (all []Listener) {
+	for _, l := range n.Listeners {
+		all = append(all, Listener{
+			Name: l.Name, Address: listenerAddress(l), TLS: slices.Contains(r.TLSListeners, l.Name),
+		})
+	}
+	return all
+}
+
 // advertisers holds the live nodes that advertise each client address, sorted by ID.
 type advertisers map[string][]*metadata.Node
 

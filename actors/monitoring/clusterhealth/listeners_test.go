@@ -78,3 +78,21 @@ func TestDuplicateAddressIsReportedWhileAnotherNodeIsDown(t *testing.T) {
 		t.Errorf("got problems %q, want a duplicate address", c.problems())
 	}
 }
+
+func TestNodeListsListenersWithReportedProtocols(t *testing.T) {
+	s := newTestCluster(t)
+	listeners := []metadata.Listener{{Name: "IN", Host: "a", Port: 1}, {Name: "OUT", Host: "b", Port: 2}}
+	s.Image.Nodes[1].Listeners = listeners
+	s.Reports[1] = Report{Node: 1, TLSListeners: []string{"OUT"}}
+
+	want := []Listener{{Name: "IN", Address: "a:1"}, {Name: "OUT", Address: "b:2", TLS: true}}
+	if got := s.Assess().Nodes[0].Listeners; !slices.Equal(got, want) {
+		t.Errorf("got listeners %v, want %v", got, want)
+	}
+
+	delete(s.Reports, 1)
+
+	if got := s.Assess().Nodes[0].Listeners; got != nil {
+		t.Errorf("got listeners %v without a report, want none, because their protocols are unknown", got)
+	}
+}

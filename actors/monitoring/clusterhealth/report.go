@@ -16,6 +16,8 @@ type Report struct {
 	DiskUsed int64           `json:"DiskUsed"`
 	DiskFree int64           `json:"DiskFree"` // 0 if unknown
 
+	TLSListeners []string `json:"TLSListeners,omitempty"` // names of the Kafka listeners that use TLS
+
 	Quarantined       []Quarantined      `json:"Quarantined"`       // replicas out of service
 	QuarantinedStores []QuarantinedStore `json:"QuarantinedStores"` // corrupt stores retained on disk
 	// Followers of this node's leaders that are unresponsive or have lagged for longer than

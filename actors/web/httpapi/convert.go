@@ -52,7 +52,12 @@ func toNodeHealth(n clusterhealth.Node) adminapi.NodeHealth {
 		ID: int32(n.ID), Up: n.Up, State: n.State, Version: n.Version, Rack: n.Rack, KafkaAddress: n.Kafka,
 		MetadataVoter: n.MetadataVoter, Replicas: n.Replicas, PreferredLeaders: n.PreferredLeaders,
 		Leaders: n.Leaders, DiskUsedBytes: n.DiskUsed, DiskFreeBytes: n.DiskFree,
+		Listeners: convertAll(n.Listeners, toListener),
 	}
+}
+
+func toListener(l clusterhealth.Listener) adminapi.Listener {
+	return adminapi.Listener{Name: l.Name, Address: l.Address, TLS: l.TLS}
 }
 
 func toRecoveringNode(r backlog.Recovery) adminapi.RecoveringNode {

@@ -158,6 +158,7 @@ type Options struct {
 	Server       Server
 	Handlers     Handlers
 	Listeners    Listeners
+	TLSListeners []string    // names of the Kafka listeners that use TLS
 	StartupFile  StartupFile // may be nil
 	Groups       *coordinator.Host[*group.Coordinator]
 	Watchdog     *coordinator.Watchdog

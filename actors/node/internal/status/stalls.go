@@ -177,6 +177,8 @@ func (o *Observer) buildReport(ctx context.Context) clusterhealth.Report {
 		Draining: o.Leaders.Draining(),
 		DiskUsed: usage.Disk,
 		DiskFree: usage.Free,
+
+		TLSListeners: o.TLSListeners,
 	}
 
 	stalls := o.stalls.list()
