@@ -58,7 +58,7 @@ func commandTree() *cobra.Command {
 	addToGroup(c, "run", devCommand(), serverCommand())
 	addToGroup(c, "operate", clusterCommand(), storageCommand(), tlsCommand(), selfTestCommand(), bundleCommand())
 	addToGroup(c, "operate", backupCommand(), mirrorCommand(), salvageCommand())
-	for _, sub := range commands.All(version()) {
+	for _, sub := range commands.All(version(), fetchClusterStatus) {
 		switch sub.Name() {
 		case "topic":
 			sub = addReplicaCommands(sub)

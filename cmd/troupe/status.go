@@ -1,20 +1,32 @@
 package main
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"io"
 	"maps"
+	"net/http"
+	"os"
 	"slices"
 	"strings"
 	"text/tabwriter"
 	"time"
+
+	"github.com/spf13/cobra"
 
 	"github.com/troupe-mq/troupe/actors/monitoring/backlog"
 	"github.com/troupe-mq/troupe/actors/monitoring/diagnosis"
 	"github.com/troupe-mq/troupe/cmd/troupe/cli/explain"
 	"github.com/troupe-mq/troupe/protocol/adminapi"
 )
+
+// fetchClusterStatus is the explain.StatusSource of this binary.
+func fetchClusterStatus(ctx context.Context, c *cobra.Command) (status adminapi.ClusterStatus, err error) {
+	a := &adminClient{command: c, caFile: os.Getenv("TROUPE_ADMIN_CA")}
+	err = a.requestJSON(ctx, http.MethodGet, "/admin/status", nil, &status)
+	return status, err
+}
 
 // printStatus prints a summary of cluster health.
 func printStatus(out io.Writer, c adminapi.ClusterStatus) {

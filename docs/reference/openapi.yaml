@@ -1192,12 +1192,15 @@ components:
       type: object
       properties:
         kind: {type: string}
+        severity: {type: string}
+        harmless: {type: boolean}
         node: {type: integer, format: int32}
         partition: {type: string}
         replica: {type: integer, format: uint64}
         duration_ms: {type: integer, format: int64}
         reason: {type: string}
         caused_by_nodes: {type: [array, "null"], items: {type: integer, format: int32}}
+        awaited_nodes: {type: [array, "null"], items: {type: integer, format: int32}}
         root_cause_index: {type: integer, format: int64}
     Progress:
       type: object

@@ -93,7 +93,7 @@ func (s shell) runWithInput(in io.Reader, args ...string) commandResult {
 // runAgainst runs a command against the given broker addresses. It is safe for concurrent use.
 func (s shell) runAgainst(addrs []string, in io.Reader, args ...string) (e commandResult) {
 	root := &cobra.Command{Use: "troupe", SilenceUsage: true, SilenceErrors: true}
-	root.AddCommand(commands.All("test")...)
+	root.AddCommand(commands.All("test", nil)...)
 	commands.ExplainArgumentCounts(root)
 	commands.AddFlagAliases(root)
 	root.AddCommand(kafkatools.Commands("test")...)

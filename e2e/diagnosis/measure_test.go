@@ -115,7 +115,7 @@ func explain(broker, args string) query {
 	return func(ctx context.Context) ([]diagnosis.Finding, error) {
 		var out bytes.Buffer
 		root := &cobra.Command{Use: "troupe", SilenceUsage: true}
-		root.AddCommand(commands.All("test")...)
+		root.AddCommand(commands.All("test", nil)...)
 		root.SetOut(&out)
 		root.SetErr(io.Discard)
 		root.SetArgs(strings.Fields("explain " + args + " --format json --brokers " + broker))

@@ -50,7 +50,7 @@ func TestTieringConsumeCommandReportsUnreadableObjectAndRetries(t *testing.T) {
 	stdout := &hookWriter{onWrite: sync.OnceFunc(func() { f.Stop(f.LeaderOf(tieredTopic, 0)) })}
 	stderr := &hookWriter{onWrite: func() { must(t, f.bucket.Put(t.Context(), key, object)) }}
 	root := &cobra.Command{Use: "troupe"}
-	root.AddCommand(commands.All("test")...)
+	root.AddCommand(commands.All("test", nil)...)
 	root.SetOut(stdout)
 	root.SetErr(stderr)
 	root.SetArgs([]string{"consume", tieredTopic, "--exit", "--brokers", strings.Join(f.Addresses(), ",")})

@@ -75,12 +75,16 @@ type PartitionCounts struct {
 // Problem is an abnormal condition of the cluster, a node or a partition.
 type Problem struct {
 	Kind          string  `json:"kind"`
+	Severity      string  `json:"severity"`            // critical, warning or info
+	Harmless      bool    `json:"harmless"`            // leaves the cluster healthy
 	Node          int32   `json:"node"`                // -1 if not specific to a node
 	Partition     string  `json:"partition,omitempty"` // "<topic>-<partition>" or "__meta"
 	Replica       uint64  `json:"replica,omitempty"`
 	DurationMS    int64   `json:"duration_ms,omitempty"`
 	Reason        string  `json:"reason"`
 	CausedByNodes []int32 `json:"caused_by_nodes,omitempty"` // faulty nodes
+	// AwaitedNodes lists the nodes whose catch-up a leaderless partition's new leader waits for.
+	AwaitedNodes []int32 `json:"awaited_nodes,omitempty"`
 	// RootCauseIndex is the index in ClusterStatus.Problems of the problem that causes this one. A
 	// root cause has its own index.
 	RootCauseIndex int `json:"root_cause_index"`

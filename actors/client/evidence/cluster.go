@@ -25,15 +25,19 @@ type Survey struct {
 	diagnosis.Cluster
 	// Client uses the observer as its only bootstrap server. The caller must close it.
 	Client *kgo.Client
+	// TroupeClusterID is empty unless a node identified itself as Troupe, which requires the
+	// Describe permission on the cluster.
+	TroupeClusterID string
 }
 
 // SurveyCluster probes all registered nodes concurrently, with the connection settings of client.
 func SurveyCluster(ctx context.Context, client *kgo.Client) (*Survey, error) {
-	brokers, err := describeBrokers(ctx, client)
+	described, err := describeCluster(ctx, client)
 	if err != nil {
 		return nil, fmt.Errorf("list cluster nodes: %w", err)
 	}
 
+	brokers := described.Brokers
 	s := &Survey{Cluster: diagnosis.Cluster{Nodes: make([]diagnosis.Node, len(brokers))}}
 	connect := func(i int) (*kgo.Client, error) {
 		address := net.JoinHostPort(brokers[i].Host, strconv.Itoa(int(brokers[i].Port)))
@@ -41,13 +45,14 @@ func SurveyCluster(ctx context.Context, client *kgo.Client) (*Survey, error) {
 	}
 
 	var wg panics.Group
+	isTroupe := make([]bool, len(brokers))
 	for i, b := range brokers {
 		wg.Go(func() {
 			s.Nodes[i].ID = b.NodeID
 			direct, err := connect(i)
 			if err == nil {
 				defer direct.Close()
-				err = probe(ctx, direct.SeedBrokers()[0], &s.Nodes[i])
+				isTroupe[i], err = probe(ctx, direct.SeedBrokers()[0], &s.Nodes[i])
 			}
 			if err != nil {
 				s.Nodes[i].ProbeError = err.Error()
@@ -56,6 +61,9 @@ func SurveyCluster(ctx context.Context, client *kgo.Client) (*Survey, error) {
 		})
 	}
 	wg.Wait()
+	if slices.Contains(isTroupe, true) {
+		s.TroupeClusterID = described.ClusterID
+	}
 
 	best := -1
 	var failures []string
@@ -96,16 +104,16 @@ func (b retryingBroker) Request(ctx context.Context, r kmsg.Request) (kmsg.Respo
 	return b.RetriableRequest(ctx, r)
 }
 
-// describeBrokers returns the registered nodes. A node marks the peers that it cannot reach as fenced.
-// Metadata responses are unsuitable, because they can list unreachable brokers.
-func describeBrokers(ctx context.Context, to kmsg.Requestor) ([]kmsg.DescribeClusterResponseBroker, error) {
+// describeCluster returns the registered nodes. A node marks the peers that it cannot reach as
+// fenced. Metadata responses are unsuitable, because they can list unreachable brokers.
+func describeCluster(ctx context.Context, to kmsg.Requestor) (*kmsg.DescribeClusterResponse, error) {
 	request := kmsg.NewPtrDescribeClusterRequest()
 	request.IncludeFencedBrokers = true
 	response, err := request.RequestWith(ctx, to)
 	if err != nil {
 		return nil, err
 	}
-	return response.Brokers, kerr.ErrorForCode(response.ErrorCode)
+	return response, kerr.ErrorForCode(response.ErrorCode)
 }
 
 // diskWarningPercent is the usage at which a disk is reported as nearly full, if the broker does not
@@ -125,17 +133,17 @@ func describeLowDisk(d kmsg.DescribeLogDirsResponseDir) string {
 }
 
 // probe records a node's peer connections and, if the caller may describe it, its disk state.
-func probe(ctx context.Context, broker *kgo.Broker, n *diagnosis.Node) error {
+func probe(ctx context.Context, broker *kgo.Broker, n *diagnosis.Node) (isTroupe bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, brokerTimeout)
 	defer cancel()
 
-	peers, err := describeBrokers(ctx, broker)
+	described, err := describeCluster(ctx, broker)
 	if err != nil {
-		return err
+		return false, err
 	}
 
 	n.Responds = true
-	for _, peer := range peers {
+	for _, peer := range described.Brokers {
 		if peer.IsFenced {
 			n.Disconnected = append(n.Disconnected, peer.NodeID)
 		}
@@ -146,6 +154,7 @@ func probe(ctx context.Context, broker *kgo.Broker, n *diagnosis.Node) error {
 	request.UnknownTags.Set(clusterinfo.DiagnosisTag, nil)
 	if response, err := request.RequestWith(ctx, broker); err == nil {
 		for _, d := range response.Dirs {
+			_, isTroupe = clusterinfo.FindDiagnosisTag(&d.UnknownTags)
 			if err := kerr.ErrorForCode(d.ErrorCode); err != nil {
 				n.DiskError = fmt.Sprintf("%s: %v", d.Dir, err)
 			} else if low := describeLowDisk(d); low != "" {
@@ -153,7 +162,7 @@ func probe(ctx context.Context, broker *kgo.Broker, n *diagnosis.Node) error {
 			}
 		}
 	}
-	return nil
+	return isTroupe, nil
 }
 
 // loadVoters records the metadata voters. They remain unknown without a metadata leader or the

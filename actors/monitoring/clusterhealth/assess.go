@@ -138,6 +138,8 @@ type Problem struct {
 	Reason    string
 	// CausedBy lists the faulty nodes that cause this problem of a partition.
 	CausedBy []metadata.NodeID
+	// Awaited lists the nodes whose catch-up the new leader of a Leaderless partition waits for.
+	Awaited []metadata.NodeID
 
 	// The reporting node's classification, which applies if this release does not know the kind.
 	reportedSeverity Severity
@@ -380,6 +382,7 @@ func (snap Snapshot) assessPartition(part *metadata.Partition, c *Cluster) {
 		up := snap.votersUp(part)
 		causedBy = snap.nodesPreventingElection(part, up)
 		problem(Leaderless, "%s", snap.describeLeaderless(part, up))
+		c.Problems[len(c.Problems)-1].Awaited = snap.awaitedNodes(part)
 	case len(lagging) > 0:
 		c.Partitions.UnderReplicated++
 		causedBy = snap.nodesCausingLag(part, lagging)

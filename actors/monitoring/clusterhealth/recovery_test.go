@@ -111,6 +111,9 @@ func TestRecoveryExplainsNewLeaderThatCannotCommit(t *testing.T) {
 			t.Errorf("got %q, want a line %q", lines, want)
 		}
 	}
+	if got := c.Assess().Problems[0].Awaited; !slices.Equal(got, []metadata.NodeID{3}) {
+		t.Errorf("got awaited nodes %v, want [3]", got)
+	}
 	if unwanted := "no leader is elected for t-0"; slices.Contains(lines, unwanted) {
 		t.Errorf("got %q, want no line %q", lines, unwanted)
 	}

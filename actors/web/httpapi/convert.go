@@ -72,6 +72,7 @@ func toProblem(p clusterhealth.Problem) adminapi.Problem {
 	return adminapi.Problem{
 		Kind: string(p.Kind), Node: int32(p.Node), Partition: p.Partition, Replica: uint64(p.Replica),
 		DurationMS: p.MS, Reason: p.Reason, CausedByNodes: nodeIDs(p.CausedBy),
+		Severity: string(p.Severity()), Harmless: p.Harmless(), AwaitedNodes: nodeIDs(p.Awaited),
 	}
 }
 

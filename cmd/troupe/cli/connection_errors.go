@@ -66,7 +66,9 @@ func (s settings) connectError(err error) error {
 			servers, cause)
 	}
 
-	return Failf("protocol mismatch with %s: %s\nthe client connected %s TLS: check the port and security.protocol",
+	// A node that rejects all clients also closes the connection without a response.
+	return Failf("protocol mismatch with %s: %s\nthe client connected %s TLS: check the port and security.protocol; "+
+		"if both are correct, `troupe cluster status` shows whether the node rejects clients",
 		servers, cause, IfElse(s.usesTLS(), "with", "without"))
 }
 

@@ -16,14 +16,14 @@ import (
 	"github.com/troupe-mq/troupe/cmd/troupe/cli/txn"
 )
 
-// All returns the top-level client commands.
-func All(version string) []*cobra.Command {
+// All returns the top-level client commands. status may be nil.
+func All(version string, status explain.StatusSource) []*cobra.Command {
 	t := &cli.Tool{Version: version}
 	all := []*cobra.Command{
 		topics.TopicCommand(t), records.ProduceCommand(t), records.ConsumeCommand(t), groups.Command(t),
 		topics.ConfigCommand(t), brokers.Command(t), txn.Command(t), security.ACLCommand(t), security.UserCommand(t),
-		security.TokenCommand(t), security.QuotaCommand(t), explain.TopCommand(t), explain.Command(t),
-		apply.Command(t),
+		security.TokenCommand(t), security.QuotaCommand(t), explain.TopCommand(t),
+		explain.Command(t, status), apply.Command(t),
 	}
 	for _, c := range all {
 		t.AddFlags(c)

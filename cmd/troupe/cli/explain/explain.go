@@ -12,8 +12,8 @@ import (
 	"github.com/troupe-mq/troupe/protocol/adminapi"
 )
 
-// Command returns `troupe explain`.
-func Command(t *cli.Tool) *cobra.Command {
+// Command returns `troupe explain`. If status is nil, it uses only the Kafka protocol.
+func Command(t *cli.Tool, status StatusSource) *cobra.Command {
 	c := &cobra.Command{
 		Use: "explain", Short: "Diagnose consumer lag, unavailable partitions and other problems",
 		Long: "Find the likely causes of a problem, show the evidence and suggest remedies.",
@@ -24,7 +24,8 @@ func Command(t *cli.Tool) *cobra.Command {
   troupe explain node 2             # check a node and its partitions
   troupe explain error 16           # describe a Kafka error code`,
 	}
-	c.AddCommand(lagCommand(t), stuckCommand(t), txnCommand(t), nodeCommand(t), errorCommand())
+	c.AddCommand(lagCommand(t, status), stuckCommand(t, status), txnCommand(t), nodeCommand(t, status),
+		errorCommand())
 	return c
 }
 

@@ -22,12 +22,12 @@ const (
 	coordinatorTimeout = 10 * time.Second // leaves time to diagnose an unavailable coordinator
 )
 
-func lagCommand(t *cli.Tool) *cobra.Command {
+func lagCommand(t *cli.Tool, status StatusSource) *cobra.Command {
 	var watch time.Duration
-	run := runExplainer(t, withSurvey(
-		func(ctx context.Context, s *cli.Session, survey *evidence.Survey, name string) (*Explanation, error) {
+	run := runWithSurvey(t, status,
+		func(ctx context.Context, s *cli.Session, survey *clusterSurvey, name string) (*Explanation, error) {
 			return explainLag(ctx, s, survey, name, watch)
-		}))
+		})
 	c := &cobra.Command{
 		Use:               "lag GROUP",
 		Short:             "Diagnose consumer group lag",
@@ -46,7 +46,7 @@ func lagCommand(t *cli.Tool) *cobra.Command {
 
 // explainLag samples a group until the diagnosis is final or watch has elapsed.
 func explainLag(
-	ctx context.Context, s *cli.Session, survey *evidence.Survey, name string, watch time.Duration,
+	ctx context.Context, s *cli.Session, survey *clusterSurvey, name string, watch time.Duration,
 ) (*Explanation, error) {
 	var history []diagnosis.Sample
 	for deadline := time.Now().Add(watch); ; {
@@ -111,11 +111,11 @@ func sampleGroup(
 
 // explainUnavailableGroup returns the outage that prevents sampling a group, or else cause as an error.
 func explainUnavailableGroup(
-	ctx context.Context, survey *evidence.Survey, name string, cause error,
+	ctx context.Context, survey *clusterSurvey, name string, cause error,
 ) (*Explanation, error) {
 	if !errors.Is(cause, adminclient.ErrGroupNotFound) && !errors.Is(cause, kerr.GroupAuthorizationFailed) {
 		_ = survey.LoadPartitions(ctx, "__consumer_offsets") // node findings do not need the partitions
-		if findings := survey.Diagnose(); len(findings) > 0 {
+		if findings := survey.causesOfPartitions(survey.diagnose(), survey.nodeIDs()); len(findings) > 0 {
 			summary := "cannot be described: " + cli.DescribeError(cause, "")
 			return &Explanation{Subject: name, Summary: summary, Causes: findings}, nil
 		}

@@ -8,19 +8,18 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/troupe-mq/troupe/actors/client/evidence"
 	"github.com/troupe-mq/troupe/actors/monitoring/diagnosis"
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
 )
 
-func nodeCommand(t *cli.Tool) *cobra.Command {
+func nodeCommand(t *cli.Tool, status StatusSource) *cobra.Command {
 	return &cobra.Command{
 		Use: "node ID", Short: "Check a node's health and its effect on partitions", Args: cobra.ExactArgs(1),
-		RunE: runExplainer(t, withSurvey(explainNode)),
+		RunE: runWithSurvey(t, status, explainNode),
 	}
 }
 
-func explainNode(ctx context.Context, _ *cli.Session, survey *evidence.Survey, arg string) (*Explanation, error) {
+func explainNode(ctx context.Context, _ *cli.Session, survey *clusterSurvey, arg string) (*Explanation, error) {
 	number, err := strconv.ParseInt(arg, 10, 32)
 	if err != nil {
 		return nil, cli.Usagef("invalid node ID %q", arg)
@@ -37,10 +36,12 @@ func explainNode(ctx context.Context, _ *cli.Session, survey *evidence.Survey, a
 		return nil, err
 	}
 
-	e := &Explanation{Subject: "node " + arg, Causes: relevantTo(findings, n.ID)}
+	e := &Explanation{Subject: "node " + arg, Causes: survey.causesOfNode(findings, n.ID)}
 	switch {
 	case n.Connected && n.Responds:
 		e.Summary = "is up"
+	case n.Connected && survey.rejectsClients(n.ID):
+		e.Summary = "is a cluster member but rejects clients"
 	case n.Connected:
 		e.Summary = "is a cluster member but is unreachable from this machine"
 	case n.Responds:

@@ -13,13 +13,13 @@ import (
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
 )
 
-func stuckCommand(t *cli.Tool) *cobra.Command {
+func stuckCommand(t *cli.Tool, status StatusSource) *cobra.Command {
 	return &cobra.Command{
 		Use:     "stuck TOPIC-PARTITION",
 		Short:   "Diagnose a partition that cannot be produced to or consumed",
 		Args:    cobra.ExactArgs(1),
 		Example: "  troupe explain stuck orders-3\n  troupe explain stuck orders/3",
-		RunE:    runExplainer(t, withSurvey(explainStuck)),
+		RunE:    runWithSurvey(t, status, explainStuck),
 	}
 }
 
@@ -37,7 +37,7 @@ func parsePartition(arg string) (diagnosis.TopicPartition, error) {
 }
 
 // explainStuck checks a partition's nodes, replication and open transactions.
-func explainStuck(ctx context.Context, s *cli.Session, survey *evidence.Survey, arg string) (*Explanation, error) {
+func explainStuck(ctx context.Context, s *cli.Session, survey *clusterSurvey, arg string) (*Explanation, error) {
 	name, err := parsePartition(arg)
 	if err != nil {
 		return nil, err
@@ -57,7 +57,7 @@ func explainStuck(ctx context.Context, s *cli.Session, survey *evidence.Survey, 
 	}
 
 	p := survey.Partitions[0]
-	e := &Explanation{Subject: name.String(), Causes: relevantTo(findings, p.Voters...)}
+	e := &Explanation{Subject: name.String(), Causes: survey.causesOfPartitions(findings, p.Voters)}
 	if p.Leader < 0 {
 		e.Summary = "has no leader and is unavailable for reads and writes"
 		return e, nil

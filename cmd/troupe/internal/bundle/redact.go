@@ -21,7 +21,7 @@ const redacted = "[redacted]"
 // random cluster ID.
 var (
 	allowedJSONFields = []string{
-		"cluster_id", "code", "kind", "metadata_role", "state", "version",
+		"cluster_id", "code", "kind", "metadata_role", "severity", "state", "version",
 	}
 	allowedLabels = []string{
 		"api", "cluster_id", "cpu_mode", "direction", "error", "follower_id", "go_memory_type", "goversion",
