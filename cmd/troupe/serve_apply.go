@@ -248,9 +248,7 @@ var errNoMetadataQuorum = errors.New("no metadata quorum")
 // isRejection reports whether the failure of an attempt can be the file's fault. A timeout cannot,
 // and it must not hide the real cause when the other nodes exit during an attempt.
 func isRejection(err error) bool {
-	// The errors of individual resources contain only the text of their error codes.
-	hasTimedOut := strings.Contains(err.Error(), kerr.RequestTimedOut.Message)
-	return !hasTimedOut && !errors.Is(err, errNoMetadataQuorum)
+	return !cli.HasCause(err, kerr.RequestTimedOut) && !errors.Is(err, errNoMetadataQuorum)
 }
 
 // attempt applies and records the file. It accesses the history directly, so that a restart does

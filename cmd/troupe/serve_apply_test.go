@@ -11,6 +11,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/broker/hooks"
 	"github.com/troupe-mq/troupe/actors/schemaregistry/host"
 	"github.com/troupe-mq/troupe/actors/web/httpauth"
+	"github.com/troupe-mq/troupe/cmd/troupe/cli"
 	"github.com/troupe-mq/troupe/cmd/troupe/internal/dev"
 )
 
@@ -36,9 +37,10 @@ func TestRegistryWaitsForStartupFile(t *testing.T) {
 
 func TestLostQuorumIsNoRejectionOfStartupFile(t *testing.T) {
 	for err, want := range map[error]bool{
-		fmt.Errorf("orders: %v", kerr.InvalidReplicationFactor): true,
-		fmt.Errorf("orders: %v", kerr.RequestTimedOut):          false,
-		fmt.Errorf("%w: no leader", errNoMetadataQuorum):        false,
+		cli.ItemError("orders", kerr.InvalidReplicationFactor): true,
+		cli.ItemError("REQUEST_TIMED_OUT", kerr.InvalidConfig): true,
+		cli.ItemError("orders", kerr.RequestTimedOut):          false,
+		fmt.Errorf("%w: no leader", errNoMetadataQuorum):       false,
 	} {
 		if got := isRejection(err); got != want {
 			t.Errorf("isRejection(%q) = %t, want %t", err, got, want)

@@ -119,9 +119,8 @@ func (s *Session) WithLastBrokerError(err error) error {
 
 // CommandError is like the CommandError function, but adds the last broker error to a timeout.
 func (s *Session) CommandError(err error) error {
-	// Per-item results contain only the text of their errors.
 	err = CommandError(err)
-	if err != nil && strings.Contains(err.Error(), timeoutMessage) {
+	if HasCause(err, context.DeadlineExceeded) {
 		return s.WithLastBrokerError(err)
 	}
 	return err

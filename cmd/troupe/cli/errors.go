@@ -63,9 +63,7 @@ const timeoutMessage = "timed out waiting for the cluster (increase --timeout, o
 // DescribeError formats err for users, including the broker's message and a remedy if available.
 func DescribeError(err error, message string) string {
 	var coded *kerr.Error
-	if parts := new(kadm.ShardErrors); errors.As(err, &parts) && len(parts.Errs) > 0 {
-		err = parts.Errs[0].Err // Report the first failing broker.
-	}
+	err = firstShardError(err)
 
 	text := err.Error()
 	switch {
@@ -88,11 +86,46 @@ func DescribeError(err error, message string) string {
 	return text
 }
 
+// DescribedError returns an error with the text of DescribeError. Only HasCause can inspect its
+// cause, so that no caller describes that cause again.
+func DescribedError(err error, message string) error {
+	return describedError{text: DescribeError(err, message), cause: err}
+}
+
+type describedError struct {
+	text  string
+	cause error // may be nil
+}
+
+func (e describedError) Error() string { return e.text }
+
+// Is implements the search of HasCause.
+func (e describedError) Is(target error) bool {
+	wanted, ok := target.(wantedCause)
+	return ok && HasCause(firstShardError(e.cause), wanted.error)
+}
+
+// wantedCause is the target with which HasCause searches the causes of described errors.
+type wantedCause struct{ error }
+
+// HasCause is like errors.Is, but also inspects the causes of described errors and failed results.
+func HasCause(err, target error) bool {
+	return errors.Is(err, target) || errors.Is(err, wantedCause{target})
+}
+
+// firstShardError returns the error of the first failing broker if err has several, or else err.
+func firstShardError(err error) error {
+	if parts, ok := errors.AsType[*kadm.ShardErrors](err); ok && len(parts.Errs) > 0 {
+		return parts.Errs[0].Err
+	}
+	return err
+}
+
 // ResponseError converts a response's error code and message to a Failure. It returns nil for code
 // 0.
 func ResponseError(code int16, message *string) error {
 	if err := kerr.ErrorForCode(code); err != nil {
-		return Failure{errors.New(DescribeError(err, *cmp.Or(message, new(""))))}
+		return Failure{DescribedError(err, *cmp.Or(message, new("")))}
 	}
 	return nil
 }
@@ -107,7 +140,7 @@ func CommandError(err error) error {
 	case errors.As(err, new(Failure)), errors.As(err, new(usageError)):
 		return err
 	}
-	return Failure{errors.New(DescribeError(err, ""))}
+	return Failure{DescribedError(err, "")}
 }
 
 // multiError is implemented by the result of errors.Join.

@@ -1,10 +1,13 @@
 package cli
 
 import (
+	"context"
 	"errors"
 	"os"
 	"strings"
 	"testing"
+
+	"github.com/twmb/franz-go/pkg/kerr"
 )
 
 // This simulates `troupe consume t | head -1`. The write error differs between operating systems.
@@ -54,13 +57,34 @@ func TestPrintResultsToClosedPipe(t *testing.T) {
 	defer w.Close()
 	r.Close()
 	for _, p := range []Printer{{Out: w}, {Out: w, JSON: true}, {Out: w, awk: true}} {
-		all := []Result{{Name: "a", Result: "deleted"}, {"b", "failed", "rejected"}}
+		all := []Result{{Name: "a", Result: "deleted"}, {Name: "b", Result: "failed", Error: "rejected"}}
 		if err := CommandError(p.PrintResults(all)); !errors.As(err, new(Failure)) ||
 			!strings.HasSuffix(err.Error(), "b: rejected") {
 			t.Errorf("%+v: got %v, want the item's failure", p, err)
 		}
 		if err := CommandError(p.PrintResults(all[:1])); err != nil {
 			t.Errorf("%+v: got %v, want nil", p, err)
+		}
+	}
+}
+
+func TestLastBrokerErrorIsAddedOnlyToTimeouts(t *testing.T) {
+	for name, tc := range map[string]struct {
+		err  error
+		want bool
+	}{
+		"timeout":            {err: context.DeadlineExceeded, want: true},
+		"timeout of an item": {err: ItemError("orders", context.DeadlineExceeded), want: true},
+		"quoted timeout":     {err: ResponseError(kerr.InvalidConfig.Code, new(timeoutMessage))},
+		"success":            {},
+	} {
+		var s Session
+		s.recorder.last.Store(new("NOT_ENOUGH_REPLICAS"))
+
+		err := s.CommandError(tc.err)
+
+		if got := err != nil && strings.Contains(err.Error(), "last broker error"); got != tc.want {
+			t.Errorf("%s: got %v, want the last broker error: %t", name, err, tc.want)
 		}
 	}
 }

@@ -133,12 +133,14 @@ func (list ListFunc[T]) gather(ctx context.Context, seed kmsg.Requestor, ids []i
 	}
 
 	var failures []string
+	var causes []error
 	unreachable := false
 	for _, id := range ids {
 		listing := awaitListing(ctx, seed, id, results[id])
 		all = append(all, listing.entries...)
 		if listing.err != nil {
 			failures = append(failures, fmt.Sprintf("broker %d: %s", id, DescribeError(listing.err, "")))
+			causes = append(causes, listing.err)
 			unreachable = unreachable || !errors.As(listing.err, new(*kerr.Error))
 		}
 	}
@@ -147,7 +149,9 @@ func (list ListFunc[T]) gather(ctx context.Context, seed kmsg.Requestor, ids []i
 		return all, nil
 	}
 
-	err = errors.New("the list may be incomplete: " + strings.Join(failures, "; "))
+	err = describedError{
+		text: "the list may be incomplete: " + strings.Join(failures, "; "), cause: errors.Join(causes...),
+	}
 	if unreachable {
 		err = unreachableError{err}
 	}

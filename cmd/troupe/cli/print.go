@@ -271,12 +271,14 @@ type Result struct {
 	Name   string `json:"name"`
 	Result string `json:"result"`
 	Error  string `json:"error,omitempty" table:"-"`
+
+	cause error // of Error, if NewResult set it
 }
 
 // NewResult returns a Result that reports action on success, or describes err on failure.
 func NewResult(name, action string, err error, message string) Result {
 	if err != nil {
-		return Result{Name: name, Result: "failed", Error: DescribeError(err, message)}
+		return Result{Name: name, Result: "failed", Error: DescribeError(err, message), cause: err}
 	}
 	return Result{Name: name, Result: action}
 }
@@ -304,7 +306,7 @@ func JoinFailures(all []Result) error {
 	var failed []error
 	for _, r := range all {
 		if r.Error != "" {
-			failed = append(failed, fmt.Errorf("%s: %s", Sanitize(r.Name), r.Error))
+			failed = append(failed, describedError{text: Sanitize(r.Name) + ": " + r.Error, cause: r.cause})
 		}
 	}
 	if len(failed) == 0 {

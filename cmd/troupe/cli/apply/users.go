@@ -72,7 +72,7 @@ func (p *plan) diffUser(ctx context.Context, u user, current []kadm.CredInfo) (e
 		if i := slices.IndexFunc(current, func(c kadm.CredInfo) bool { return c.Mechanism == m }); i >= 0 {
 			to.Iterations = max(to.Iterations, current[i].Iterations)
 			if state, err = compareCredential(ctx, p.session.Client, to); err != nil {
-				return cli.Failf("cannot compare the password of %q: %s", u.Name, cli.DescribeError(err, ""))
+				return cli.Failf("cannot compare the password of %q: %w", u.Name, cli.DescribedError(err, ""))
 			}
 		}
 		byState[state] = append(byState[state], to)

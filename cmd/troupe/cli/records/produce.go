@@ -306,8 +306,8 @@ func produceAll(ctx context.Context, s *cli.Session, r *deliveryReporter, next f
 
 	failed = cmp.Or(failed, sourceErr)
 	if failed != nil {
-		return cli.Failf("%s: after %s: %s",
-			cli.Sanitize(r.topic.name), diagnosis.Count(r.n, "record"), cli.DescribeError(failed, ""))
+		return cli.Failf("%s: after %s: %w",
+			cli.Sanitize(r.topic.name), diagnosis.Count(r.n, "record"), cli.DescribedError(failed, ""))
 	}
 	return nil
 }

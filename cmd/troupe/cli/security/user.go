@@ -217,7 +217,7 @@ func ExpireDeletedUserTokens(
 		s.Notef("delegation tokens, if any, were not expired: authenticate and %s", hint)
 		return nil, nil
 	}
-	return nil, cli.Failf("failed to list delegation tokens (%s): %s", cli.DescribeError(err, ""), hint)
+	return nil, cli.Failf("failed to list delegation tokens (%w): %s", cli.DescribedError(err, ""), hint)
 }
 
 // DeleteUser deletes one credential per request, because Kafka rejects duplicate users in a

@@ -56,7 +56,7 @@ func (r *resetter) removeMembers(ctx context.Context, g *adminclient.Group) erro
 	for _, m := range g.Members {
 		err := leave(ctx, r.Client.Broker(int(g.Coordinator.NodeID)), m.ID)
 		if err != nil && !errors.Is(err, kerr.UnknownMemberID) {
-			return cli.Failf("cannot remove member %s: %s", cli.Sanitize(m.ID), cli.DescribeError(err, ""))
+			return cli.Failf("cannot remove member %s: %w", cli.Sanitize(m.ID), cli.DescribedError(err, ""))
 		}
 	}
 

@@ -228,7 +228,7 @@ func (r *resetter) commitOffsets(ctx context.Context, p *resetPlan) error {
 	err := r.Admin.ApplyReset(ctx, p.group, p.offsets)
 	err = cmp.Or(err, p.offsets.Err())
 	if err != nil {
-		return cli.Failf("not all offsets were set, and no topic was deleted: %s", cli.DescribeError(err, ""))
+		return cli.Failf("not all offsets were set, and no topic was deleted: %w", cli.DescribedError(err, ""))
 	}
 	return nil
 }
