@@ -11,9 +11,10 @@ import (
 
 // Types returned by the admin API.
 type (
-	ClusterStatus = controller.ClusterStatus
-	Replacement   = controller.Replacement
-	ReplicaStatus = controller.ReplicaStatus
+	ClusterStatus  = controller.ClusterStatus
+	Replacement    = controller.Replacement
+	ReplaceRequest = controller.ReplaceRequest
+	ReplicaStatus  = controller.ReplicaStatus
 )
 
 // Admin performs the operations of the admin API. controller.Controller documents the methods.
@@ -22,7 +23,8 @@ type Admin interface {
 	Topic(ctx context.Context, topic string) ([]ReplicaStatus, error)
 	SetMaintenance(ctx context.Context, id metadata.NodeID, on bool) error
 	Promote(ctx context.Context, topic string, partition int32, node metadata.NodeID) error
-	PlanReplacement(metadata.NodeID) (Replacement, error)
+	PlanReplacement(context.Context, metadata.NodeID) (Replacement, error)
+	Replace(context.Context, ReplaceRequest) error
 	PlanRecovery(ctx context.Context, lost []metadata.NodeID) (recovery.Plan, error)
 	Recover(ctx context.Context, lost []metadata.NodeID, id string) (recovery.Plan, error)
 }

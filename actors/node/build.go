@@ -137,7 +137,7 @@ func (b *builder) build() (*Node, error) {
 		Monitor: b.observer,
 		Admin: controller.New(b.nodeCtx, controller.Options{
 			Metadata: b.meta, Placer: b.placer, Leaders: b.leaders, ReplicaMgr: b.replicaMgr, Quorums: b.LeaderClient,
-			Recreator: b.recreator,
+			Recreator: b.recreator, Membership: b.members,
 		}),
 		local:     b.services,
 		lifecycle: b.lifecycle,

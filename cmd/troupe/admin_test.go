@@ -133,18 +133,21 @@ func (f *fakeCluster) SubmitAdminCommand(_ context.Context, c metadata.Command) 
 	return nil
 }
 
-func (f *fakeCluster) PlanReplacement(n metadata.NodeID) (node.Replacement, error) {
+func (f *fakeCluster) PlanReplacement(_ context.Context, n metadata.NodeID) (node.Replacement, error) {
 	switch n {
 	case 7:
 		return node.Replacement{Consequences: []string{"t-0: no other replica"}}, nil
-	case 4:
-		return node.Replacement{Running: true}, nil
 	case 6:
 		return node.Replacement{Draining: true}, nil
 	case 5:
 		return node.Replacement{Incarnation: 1<<63 + 1}, nil
 	}
 	return node.Replacement{}, nil
+}
+
+func (f *fakeCluster) Replace(_ context.Context, r node.ReplaceRequest) error {
+	f.requests = append(f.requests, fmt.Sprintf("%+v", r))
+	return nil
 }
 
 // Replace prints the consequences and requires confirmation before it marks a disk as lost.
@@ -171,11 +174,24 @@ func TestReplaceRequiresConfirmation(t *testing.T) {
 	}
 }
 
-func TestReplaceWarnsAboutRunningNode(t *testing.T) {
-	for id, want := range map[string]bool{"4": true, "8": false} {
-		out, err := runAdmin(t, &fakeCluster{}, "cluster", "replace", id, "--yes")
-		if err != nil || strings.Contains(out, "warning: node "+id+" is running") != want {
-			t.Errorf("node %s: got %q, %v, want a warning: %t", id, out, err, want)
+// The server must learn whether the operator accepted a loss, because it evaluates the plan again.
+func TestReplaceSendsAcceptance(t *testing.T) {
+	for _, c := range []struct {
+		args, input string
+		want        bool
+	}{
+		{args: "8 --yes", want: false},
+		{args: "8 --accept-data-loss", want: true},
+		{args: "7", input: confirmationPhrase + "\n", want: true},
+	} {
+		s := &fakeCluster{}
+		if _, err := runAdminWithInput(t, s, c.input, strings.Fields("cluster replace "+c.args)...); err != nil {
+			t.Fatalf("replace %s: %v", c.args, err)
+		}
+
+		got, want := fmt.Sprint(s.requests), fmt.Sprint("AcceptDataLoss:", c.want)
+		if !strings.Contains(got, want) {
+			t.Errorf("replace %s: got requests %s, want %s", c.args, got, want)
 		}
 	}
 }
@@ -202,7 +218,8 @@ func TestNodesAreDecommissionedAndReplaced(t *testing.T) {
 			t.Fatalf("%v: %q, %v", args, out, err)
 		}
 	}
-	want := `[{"DrainNode":{"Node":7,"Cancel":false}} {"DrainNode":{"Node":7,"Cancel":true}} {"ReplaceNode":{"Node":8,"Incarnation":0}} {"ReplaceNode":{"Node":5,"Incarnation":9223372036854775809}}]`
+	want := `[{"DrainNode":{"Node":7,"Cancel":false}} {"DrainNode":{"Node":7,"Cancel":true}} ` +
+		`{Node:8 Incarnation:0 AcceptDataLoss:false} {Node:5 Incarnation:9223372036854775809 AcceptDataLoss:false}]`
 	if got := fmt.Sprint(s.requests); got != want {
 		t.Fatalf("got requests %s, want %s", got, want)
 	}

@@ -138,7 +138,7 @@ func TestOpenAPIMatchesBroker(t *testing.T) {
 	client := &http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}}
 	defer client.CloseIdleConnections()
 	// A single healthy node rejects these requests.
-	rejected := regexp.MustCompile(`/decommission|/mirror\b|POST /admin/(maintenance|promote|recover|replace)`)
+	rejected := regexp.MustCompile(`/decommission|/replace|/mirror\b|POST /admin/(maintenance|promote|recover)`)
 	for route, op := range documentedOperations(t) {
 		method, target, _ := strings.Cut(route, " ")
 		send := func(login, omit string) (status int, mediaType, body string) {

@@ -17,12 +17,13 @@ func replaceCommand(a *adminClient) *cobra.Command {
 		Use:   "replace NODE",
 		Short: "Mark a node's disk as lost so that the node can rejoin with an empty disk",
 		Args:  cobra.ExactArgs(1),
-		Long: `Mark a node's data directory as permanently lost. Any process that still uses it exits. Then restart the node with the
-same ID, an empty directory, and the same peers or a join address. The cluster rebuilds its replicas. If the node will not
-return, decommission it instead. This command does not cancel decommissioning.
+		Long: `Mark a node's data directory as permanently lost. Then start the node with the same ID, an empty directory, and the
+same peers or a join address. The cluster rebuilds its replicas. If the node will not return, decommission it instead.
+This command does not cancel decommissioning, and it fails while the node is running with that directory.
 
 Partitions whose only replica is on this node lose their data. They, and partitions with two replicas, are unavailable
-until you run "troupe cluster recover". The command lists affected partitions and prompts for confirmation.`,
+until you run "troupe cluster recover". The command lists these partitions, and those whose quorum would depend on a
+node that is down, and prompts for confirmation.`,
 		RunE: func(c *cobra.Command, args []string) error {
 			q := url.Values{"node": {args[0]}}
 			var plan adminapi.ReplacementPlan
@@ -36,6 +37,9 @@ until you run "troupe cluster recover". The command lists affected partitions an
 
 			// Replace only the incarnation that the operator reviewed, not a newer disk.
 			q.Set("incarnation", strconv.FormatUint(plan.Incarnation, 10))
+
+			// If the plan was safe, --yes must not accept a loss that has become possible since.
+			q.Set("accept-data-loss", strconv.FormatBool(len(plan.Consequences) > 0 || approval.accepted))
 			if err := a.requestJSON(c.Context(), http.MethodPost, "/admin/replace", q, &struct{}{}); err != nil {
 				return err
 			}
@@ -56,11 +60,6 @@ until you run "troupe cluster recover". The command lists affected partitions an
 
 // confirmReplace prints the consequences of replacing a disk and reports whether to proceed.
 func confirmReplace(c *cobra.Command, id string, r adminapi.ReplacementPlan, approval *dataLossApproval) (bool, error) {
-	if r.Running {
-		fmt.Fprintf(c.ErrOrStderr(), "warning: node %s is running; replacing its disk stops it, and it can never "+
-			"start with that data directory again\n", id)
-	}
-
 	if len(r.Consequences) > 0 {
 		fmt.Fprintf(c.OutOrStdout(), "consequences of replacing the disk of node %s:\n", id)
 	} else if approval.PlanOnly() {

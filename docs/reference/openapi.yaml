@@ -142,6 +142,7 @@ paths:
     post:
       operationId: replace
       summary: Declare a node's disk permanently lost
+      description: Like the preview, this fails while the node is running with that disk.
       parameters:
         - name: node
           in: query
@@ -154,6 +155,11 @@ paths:
           description: The disk identity from the preview. If omitted, any disk matches.
           schema: {type: string}
           example: "1"
+        - name: accept-data-loss
+          in: query
+          description: Required if the preview lists consequences.
+          schema: {type: boolean}
+          example: false
       responses:
         "200":
           description: Success.
@@ -1266,7 +1272,6 @@ components:
         consequences: {type: [array, "null"], items: {type: string}}
         incarnation: {type: string}
         draining: {type: boolean}
-        running: {type: boolean}
     Replica:
       type: object
       properties:

@@ -91,7 +91,6 @@ type ReplacementPlan struct {
 	Consequences []string `json:"consequences"`       // empty if the replacement is safe
 	Incarnation  uint64   `json:"incarnation,string"` // the disk that was evaluated
 	Draining     bool     `json:"draining"`           // replacement does not cancel a decommission
-	Running      bool     `json:"running"`            // the node is up and uses the evaluated disk
 }
 
 // RecoveryPlan is the response body of /admin/recover.

@@ -120,23 +120,41 @@ func HasQuorumWithout(sets [][]metadata.NodeID, caughtUp []metadata.NodeID, n me
 }
 
 // DiskLossImpact describes the partitions that would lose their only replica or their quorum if
-// node n lost its disk. It assumes that unreachable nodes will return.
-func DiskLossImpact(i *metadata.Image, n metadata.NodeID) (consequences []string) {
+// node n lost its disk. It does not assume that a node returns if isUp is false for it: the operator
+// may have named n by mistake instead of that node.
+func DiskLossImpact(i *metadata.Image, n metadata.NodeID, isUp func(metadata.NodeID) bool) (consequences []string) {
 	ForEachPartition(i, func(part *metadata.Partition) {
 		voters := VoterNodes(part)
-		remaining := without(voters, []metadata.NodeID{n, lostVoter})
-		switch {
-		case !slices.Contains(voters, n) || len(remaining) > len(voters)/2:
-			// The partition has no voter on the node, or retains its quorum.
+		if !slices.Contains(voters, n) {
+			return
+		}
+
+		var remaining, down []metadata.NodeID
+		for _, r := range part.CurrentVoters() {
+			if r.Node == n || i.IsReplicaLost(r) {
+				continue
+			}
+			remaining = append(remaining, r.Node)
+			if !isUp(r.Node) {
+				down = append(down, r.Node)
+			}
+		}
+
+		quorum := len(voters)/2 + 1
+		switch up := len(remaining) - len(down); {
 		case len(remaining) == 0:
 			consequences = append(consequences,
 				PartitionName(part)+": its only replica is on this node; its data is lost permanently, and it is "+
 					"unavailable until recreated (troupe cluster recover)")
-		default:
+		case len(remaining) < quorum:
 			consequences = append(consequences,
 				fmt.Sprintf("%s: %d of %d voters remain, which is not a quorum: it is unavailable until recovered "+
 					"(troupe cluster recover), and records may be lost",
 					PartitionName(part), len(remaining), len(voters)))
+		case up < quorum:
+			consequences = append(consequences,
+				fmt.Sprintf("%s: %d of %d voters remain up, which is not a quorum: records may be lost unless "+
+					"nodes %v return with their data", PartitionName(part), up, len(voters), down))
 		}
 	})
 	return consequences

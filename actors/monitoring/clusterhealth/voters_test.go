@@ -80,19 +80,20 @@ func TestRemedyForNodeWhoseDiskWasDeclaredLost(t *testing.T) {
 
 // The impact lists partitions that would lose their only replica or their quorum.
 func TestDiskLossImpact(t *testing.T) {
+	allUp := func(metadata.NodeID) bool { return true }
 	s := newTestCluster(t)
-	checkLines(t, DiskLossImpact(s.Image, 1))
-	checkLines(t, DiskLossImpact(s.Image, 3), "t-2: its only replica is on this node; its data is lost permanently, "+
+	checkLines(t, DiskLossImpact(s.Image, 1, allUp))
+	checkLines(t, DiskLossImpact(s.Image, 3, allUp), "t-2: its only replica is on this node; its data is lost permanently, "+
 		"and it is unavailable until recreated (troupe cluster recover)")
 	two := *s.Image.Topics["t"]
 	p := *two.Partitions[0]
 	p.Replicas = p.Replicas[:2]
 	two.Partitions = []*metadata.Partition{&p}
 	s.Image.Topics = map[string]*metadata.Topic{"t": &two}
-	checkLines(t, DiskLossImpact(s.Image, 2),
+	checkLines(t, DiskLossImpact(s.Image, 2, allUp),
 		"t-0: 1 of 2 voters remain, which is not a quorum: it is unavailable until recovered "+
 			"(troupe cluster recover), and records may be lost")
-	checkLines(t, DiskLossImpact(s.Image, 3))
+	checkLines(t, DiskLossImpact(s.Image, 3, allUp))
 }
 
 // A partition below its desired replica count is reported if nodes are available, but the cluster
@@ -211,5 +212,25 @@ func TestUnreadyNodeIsUnhealthyAndBlocksOtherRestarts(t *testing.T) {
 		const reason = ": 1 of 3 voters would remain caught up, 2 are needed; not ready: node 2"
 		checkLines(t, s.StopBlockers(1), "__meta"+reason, "t-0"+reason, "t-1"+reason)
 		checkLines(t, s.StopBlockers(2))
+	}
+}
+
+// The quorum that remains after a replacement must not depend on a node that is down or lost.
+func TestDiskLossImpactWithSecondFailure(t *testing.T) {
+	image := newTestCluster(t).Image
+	isUp := func(id metadata.NodeID) bool { return id != 3 }
+
+	got := strings.Join(DiskLossImpact(image, 2, isUp), "\n")
+	want := "t-0: 1 of 3 voters remain up, which is not a quorum: records may be lost unless nodes [3] return"
+	if !strings.Contains(got, want) {
+		t.Errorf("with node 3 down: got %q, want %q", got, want)
+	}
+
+	image.RetiredIncarnations = map[metadata.NodeID][]uint64{3: {image.Nodes[3].Incarnation}}
+
+	got = strings.Join(DiskLossImpact(image, 2, isUp), "\n")
+	want = "t-0: 1 of 3 voters remain, which is not a quorum: it is unavailable until recovered"
+	if !strings.Contains(got, want) {
+		t.Errorf("with node 3 declared lost: got %q, want %q", got, want)
 	}
 }

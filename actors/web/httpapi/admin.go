@@ -34,7 +34,8 @@ type ClusterAdmin interface {
 	Promote(ctx context.Context, topic string, partition int32, node metadata.NodeID) error
 	Cluster(context.Context) (node.ClusterStatus, error)
 	SubmitAdminCommand(context.Context, metadata.Command) error
-	PlanReplacement(node metadata.NodeID) (node.Replacement, error)
+	PlanReplacement(context.Context, metadata.NodeID) (node.Replacement, error)
+	Replace(context.Context, node.ReplaceRequest) error
 }
 
 // adminTimeout is the maximum duration of an admin request.
@@ -97,7 +98,7 @@ func registerAdminRoutes(m *httplimit.Mux, n ClusterAdmin, g *httpauth.Gate) {
 
 	registerTopicRoutes(m, n, g)
 	registerMembershipRoutes(m, n, g)
-	registerReplacementPlanRoute(m, n, g)
+	registerReplacementRoutes(m, n, g)
 	registerDecommissionPlanRoute(m, n, g)
 }
 
@@ -169,8 +170,8 @@ func pinnedPartitions(image *metadata.Image) []adminapi.PinnedPartition {
 	return pins
 }
 
-// registerMembershipRoutes adds the endpoints that decommission and replace nodes and report
-// reassignment progress.
+// registerMembershipRoutes adds the endpoints that decommission nodes and report reassignment
+// progress.
 func registerMembershipRoutes(m *httplimit.Mux, n ClusterAdmin, g *httpauth.Gate) {
 	m.HandleFunc("GET /admin/moves",
 		g.RequireDescribe(jsonHandler(func(ctx context.Context, _ *http.Request) (any, error) {
@@ -178,51 +179,46 @@ func registerMembershipRoutes(m *httplimit.Mux, n ClusterAdmin, g *httpauth.Gate
 			return toMoves(status), err
 		})))
 
-	registerCommand := func(route string, command func(id metadata.NodeID, r *http.Request) (metadata.Command, error)) {
-		m.HandleFunc(route, g.RequireAlter(jsonHandler(func(ctx context.Context, r *http.Request) (any, error) {
+	m.HandleFunc("POST /admin/decommission",
+		g.RequireAlter(jsonHandler(func(ctx context.Context, r *http.Request) (any, error) {
 			id, err := parseNodeParam(r)
 			if err != nil {
 				return nil, err
 			}
 
-			c, err := command(id, r)
-			if err != nil {
-				return nil, err
-			}
-
-			return struct{}{}, n.SubmitAdminCommand(ctx, c)
+			drain := &metadata.DrainNode{Node: id, Cancel: r.FormValue("cancel") == "true"}
+			return struct{}{}, n.SubmitAdminCommand(ctx, metadata.Command{DrainNode: drain})
 		})))
-	}
-
-	registerCommand("POST /admin/decommission", func(id metadata.NodeID, r *http.Request) (metadata.Command, error) {
-		return metadata.Command{DrainNode: &metadata.DrainNode{Node: id, Cancel: r.FormValue("cancel") == "true"}}, nil
-	})
-
-	registerCommand("POST /admin/replace", func(id metadata.NodeID, r *http.Request) (metadata.Command, error) {
-		c := &metadata.ReplaceNode{Node: id}
-		if param := r.FormValue("incarnation"); param != "" { // if omitted, any incarnation matches
-			var err error
-			if c.Incarnation, err = strconv.ParseUint(param, 10, 64); err != nil {
-				return metadata.Command{}, badRequest("incarnation is not a number: " + strconv.Quote(param))
-			}
-		}
-
-		return metadata.Command{ReplaceNode: c}, nil
-	})
 }
 
-// registerReplacementPlanRoute adds the endpoint that previews the impact of declaring a node's
-// disk lost.
-func registerReplacementPlanRoute(m *httplimit.Mux, n ClusterAdmin, g *httpauth.Gate) {
+// registerReplacementRoutes adds the endpoints that preview and declare the loss of a node's disk.
+func registerReplacementRoutes(m *httplimit.Mux, n ClusterAdmin, g *httpauth.Gate) {
 	m.HandleFunc("GET /admin/replace",
-		g.RequireDescribe(jsonHandler(func(_ context.Context, r *http.Request) (any, error) {
+		g.RequireDescribe(jsonHandler(func(ctx context.Context, r *http.Request) (any, error) {
 			id, err := parseNodeParam(r)
 			if err != nil {
 				return nil, err
 			}
 
-			plan, err := n.PlanReplacement(id)
+			plan, err := n.PlanReplacement(ctx, id)
 			return adminapi.ReplacementPlan(plan), err
+		})))
+
+	m.HandleFunc("POST /admin/replace",
+		g.RequireAlter(jsonHandler(func(ctx context.Context, r *http.Request) (any, error) {
+			id, err := parseNodeParam(r)
+			if err != nil {
+				return nil, err
+			}
+
+			req := node.ReplaceRequest{Node: id, AcceptDataLoss: r.FormValue("accept-data-loss") == "true"}
+			if param := r.FormValue("incarnation"); param != "" {
+				if req.Incarnation, err = strconv.ParseUint(param, 10, 64); err != nil {
+					return nil, badRequest("incarnation is not a number: " + strconv.Quote(param))
+				}
+			}
+
+			return struct{}{}, n.Replace(ctx, req)
 		})))
 }
 

@@ -41,6 +41,14 @@ type QuorumReader interface {
 	QuorumStatus(context.Context, storage.RaftGroupID) (clusterinfo.QuorumStatus, error)
 }
 
+// Membership reports which nodes are running with their data.
+type Membership interface {
+	// IsDiskInUse reports whether any live node finds the node running with its registered disk.
+	IsDiskInUse(context.Context, *metadata.Node) bool
+	// IsLiveMember reports whether the local node is connected to the node and has verified its disk.
+	IsLiveMember(metadata.NodeID) bool
+}
+
 // Options holds the dependencies of a Controller.
 type Options struct {
 	Metadata   *metaclient.Client
@@ -49,6 +57,7 @@ type Options struct {
 	ReplicaMgr ReplicaManager
 	Quorums    QuorumReader
 	Recreator  *Recreator
+	Membership Membership
 }
 
 // Controller executes admin operations. It is safe for concurrent use.

@@ -108,6 +108,7 @@ func (m *Manager) RegisterRPCs(t *rpc.Registry) {
 	runCheckRPC.HandleAsync(t, m.handleRunCheck)
 	joinRPC.HandleAsync(t, m.handleJoin)
 	expendableRPC.Handle(t, m.handleExpendable)
+	diskInUseRPC.HandleInGoroutine(t, m.handleDiskInUse)
 }
 
 // LoadIdentity reads and validates the node record, or creates it on an empty disk, and persists
