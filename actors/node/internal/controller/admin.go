@@ -3,6 +3,7 @@ package controller
 import (
 	"context"
 	"fmt"
+	"time"
 
 	"github.com/troupe-mq/troupe/actors/component/rpc"
 	"github.com/troupe-mq/troupe/actors/node/internal/replicamgr"
@@ -26,7 +27,7 @@ func (ctl *Controller) Cluster(ctx context.Context) (ClusterStatus, error) {
 		Lost:       ctl.ReplicaMgr.Lost(),
 	}
 
-	err := ctl.nodeCtx.WaitUntil(ctx, ctl.Leaders.Updates(), func() bool { return ctl.nodeCtx.MetaLeader() >= 0 })
+	err := ctl.awaitMetaLeader(ctx)
 	if err != nil {
 		return status, fmt.Errorf("the metadata has no leader: a majority of the metadata voters must be up: %w", err)
 	}
@@ -41,6 +42,21 @@ func (ctl *Controller) Cluster(ctx context.Context) (ClusterStatus, error) {
 		status.MetaLeader = leader
 	}
 	return status, err
+}
+
+// metaLeaderPollInterval is the interval at which awaitMetaLeader checks the local replica.
+const metaLeaderPollInterval = 20 * time.Millisecond
+
+// awaitMetaLeader blocks until the local metadata replica knows a leader, or ctx is done. It polls,
+// because no signal fires when a follower learns of its leader. The leader's announcement can arrive
+// before that, and an idle cluster sends no other.
+func (ctl *Controller) awaitMetaLeader(ctx context.Context) error {
+	for ctl.nodeCtx.MetaLeader() < 0 {
+		if ctl.nodeCtx.Wait(metaLeaderPollInterval, ctx.Done()) == 0 {
+			return ctx.Err()
+		}
+	}
+	return nil
 }
 
 // SetMaintenance enables or disables maintenance mode. A node in maintenance transfers its

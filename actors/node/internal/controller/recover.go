@@ -213,8 +213,9 @@ func (ctl *Controller) runRecovery(ctx context.Context, p recovery.Plan, submit 
 func (ctl *Controller) executePlan(ctx context.Context, p recovery.Plan, submit submitFunc) error {
 	steps := p.Steps
 	record := ctl.newRecoveryRecord(p)
+	stepDownDeadline := ctl.nodeCtx.Now().Add(stepDownTimeout)
 	if len(steps) > 0 && steps[0].RaftGroup == metadata.MetaRaftGroup {
-		if err := ctl.recoverMeta(ctx, steps[0], record); err != nil {
+		if err := ctl.recoverMeta(ctx, steps[0], record, stepDownDeadline); err != nil {
 			return fmt.Errorf("metadata recovery failed; no partition was attempted: %w", err)
 		}
 		steps = steps[1:]
@@ -226,11 +227,14 @@ func (ctl *Controller) executePlan(ctx context.Context, p recovery.Plan, submit 
 
 	var failed []string
 	for _, s := range steps {
-		if err := ctl.ReplicaMgr.ForceRecovery(ctx, s); err != nil {
+		if err := ctl.forceStep(ctx, s, stepDownDeadline); err != nil {
 			failed = append(failed, fmt.Sprintf("%s: %v", s.Name, err))
 		}
 	}
-	if len(p.Recreations) > 0 {
+
+	// A recreation queries the leaders of the surviving partitions. After a failed step, it could
+	// wait for one of them until the recovery times out, and block the retry meanwhile.
+	if len(p.Recreations) > 0 && len(failed) == 0 {
 		if err := ctl.Recreator.recreate(ctx, p); err != nil {
 			failed = append(failed, err.Error())
 		}
@@ -242,25 +246,51 @@ func (ctl *Controller) executePlan(ctx context.Context, p recovery.Plan, submit 
 	return nil
 }
 
+const (
+	// stepDownTimeout is the time for the leaders without a quorum to step down. It applies to the
+	// whole plan, because all Raft groups lost their quorum before it was created.
+	stepDownTimeout       = 20 * time.Second
+	stepDownRetryInterval = 100 * time.Millisecond
+)
+
+// forceStep executes a recovery step. It waits until the deadline for the replica to lose its leader,
+// which takes an election timeout after the loss of the majority. A leader that remains has a quorum,
+// so forcing the step would split the Raft group.
+func (ctl *Controller) forceStep(ctx context.Context, s recovery.Step, deadline time.Time) error {
+	for {
+		err := ctl.ReplicaMgr.ForceRecovery(ctx, s)
+		if !errors.Is(err, replicamgr.ErrHasLeader) {
+			return err
+		}
+
+		if ctl.nodeCtx.Now().After(deadline) {
+			return fmt.Errorf("%w: check that the lost nodes are stopped", err)
+		}
+		if ctl.nodeCtx.Wait(stepDownRetryInterval, ctx.Done()) == 0 {
+			return ctx.Err()
+		}
+	}
+}
+
 // recoveryRecordTimeout is the time to wait for the record appended by recoverMeta to reach the
 // local image.
 const recoveryRecordTimeout = 10 * time.Second
 
 // recoverMeta forces recovery of the metadata Raft group and appends the recovery record in the
 // same step, so that the lost nodes are removed and marked lost atomically.
-func (ctl *Controller) recoverMeta(ctx context.Context, s recovery.Step, r metadata.Recovery) error {
+func (ctl *Controller) recoverMeta(
+	ctx context.Context, s recovery.Step, r metadata.Recovery, stepDownDeadline time.Time,
+) error {
 	data, err := (&metadata.Command{RecordRecovery: &metadata.RecordRecovery{Recovery: r}}).Encode()
 	if err != nil {
 		return err
 	}
 	s.ExtraCommands = [][]byte{data}
 
-	if err := ctl.ReplicaMgr.ForceRecovery(ctx, s); err != nil {
+	if err := ctl.forceStep(ctx, s, stepDownDeadline); err != nil {
 		return err
 	}
-
-	hasLeader := func() bool { return ctl.nodeCtx.MetaLeader() >= 0 }
-	if err := ctl.nodeCtx.WaitUntil(ctx, ctl.Leaders.Updates(), hasLeader); err != nil {
+	if err := ctl.awaitMetaLeader(ctx); err != nil {
 		return err
 	}
 

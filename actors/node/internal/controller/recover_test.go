@@ -325,3 +325,63 @@ func TestPlanRecoveryForLostMetadataReplica(t *testing.T) {
 		t.Error("PlanRecovery modified the image")
 	}
 }
+
+// failingReplicaManager returns its errors in order, and then succeeds.
+type failingReplicaManager struct {
+	ReplicaManager
+	errs []error
+}
+
+func (m *failingReplicaManager) ForceRecovery(context.Context, recovery.Step) error {
+	if len(m.errs) == 0 {
+		return nil
+	}
+
+	err := m.errs[0]
+	m.errs = m.errs[1:]
+	return err
+}
+
+// newFailingController returns a Controller whose recovery steps fail with the given errors first.
+func newFailingController(t *testing.T, errs ...error) (*Controller, submitFunc) {
+	nodeCtx := nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}, Log: slog.New(slog.DiscardHandler)})
+	return New(nodeCtx, Options{ReplicaMgr: &failingReplicaManager{errs: errs}}), registerNodes(t, nodeCtx)
+}
+
+func TestRecoveryWaitsForLeaderToStepDown(t *testing.T) {
+	ctl, submit := newFailingController(t, replicamgr.ErrHasLeader, replicamgr.ErrHasLeader)
+	plan := recovery.Plan{Lost: []metadata.NodeID{2, 3}, Steps: []recovery.Step{{RaftGroup: 256, Name: "t-0"}}}
+
+	if err := ctl.executePlan(t.Context(), plan, submit); err != nil {
+		t.Errorf("got error %v, want success after the leader has stepped down", err)
+	}
+}
+
+func TestRecoveryDoesNotOverrideLastingLeader(t *testing.T) {
+	ctl, _ := newFailingController(t, replicamgr.ErrHasLeader)
+	expired := ctl.nodeCtx.Now().Add(-stepDownTimeout)
+
+	err := ctl.forceStep(t.Context(), recovery.Step{RaftGroup: 256}, expired)
+
+	if !errors.Is(err, replicamgr.ErrHasLeader) {
+		t.Errorf("got error %v, want %v", err, replicamgr.ErrHasLeader)
+	}
+}
+
+// A recreation would wait for the leader of the partition whose step failed. The Controller has no
+// Recreator, so an attempt panics.
+func TestRecoverySkipsRecreationAfterFailedStep(t *testing.T) {
+	ctl, submit := newFailingController(t, errors.New("injected failure"))
+	plan := recovery.Plan{
+		Lost:        []metadata.NodeID{2, 3},
+		Steps:       []recovery.Step{{RaftGroup: 256, Name: "__consumer_offsets-0"}},
+		Recreations: []recovery.Recreation{{RaftGroup: 257, Name: "t-0"}},
+	}
+
+	err := ctl.executePlan(t.Context(), plan, submit)
+
+	const want = "recovery incomplete, review the plan again: __consumer_offsets-0: injected failure"
+	if err == nil || err.Error() != want {
+		t.Errorf("got error %v, want %q", err, want)
+	}
+}

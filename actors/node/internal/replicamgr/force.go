@@ -22,8 +22,9 @@ func (mgr *Manager) ForceLocal(s recovery.Step, done func(error)) {
 	mgr.tasks.add(func() { done(mgr.forceReplica(s)) })
 }
 
-// errHasLeader rejects forced recovery of a Raft group that does not need it.
-var errHasLeader = errors.New("the Raft group has a leader")
+// ErrHasLeader rejects the forced recovery of a replica that still knows a leader. The replica is
+// unchanged, so the step can be repeated.
+var ErrHasLeader = errors.New("the Raft group has a leader")
 
 // forceReplica appends the forced membership change to a replica's log. A running replica is
 // stopped and reopened. A replica that is newer than the image applies the change when it is first
@@ -36,7 +37,7 @@ func (mgr *Manager) forceReplica(s recovery.Step) error {
 	case h == nil || h.ref.Replica != s.Replica:
 		return fmt.Errorf("replica %d is no longer running on this node", s.Replica)
 	case h.ref.View().Leader != 0:
-		return errHasLeader
+		return ErrHasLeader
 	default:
 		mgr.stopReplica(s.RaftGroup, h)
 	}
@@ -115,17 +116,31 @@ func (mgr *Manager) flushWrites() {
 }
 
 // forceRPC executes a recovery step on the receiver and responds when it is complete.
-var forceRPC = rpc.Method[recovery.Step, rpc.Empty]{Name: "force-recovery"}
+var forceRPC = rpc.Method[recovery.Step, forceResult]{Name: "force-recovery"}
 
-func (mgr *Manager) handleForce(_ metadata.NodeID, s recovery.Step, reply func(rpc.Empty, error)) {
-	mgr.ForceLocal(s, func(err error) { reply(rpc.Empty{}, err) })
+// forceResult is the response to forceRPC.
+type forceResult struct {
+	HasLeader bool `json:"HasLeader,omitempty"` // the step failed with ErrHasLeader
+}
+
+func (mgr *Manager) handleForce(_ metadata.NodeID, s recovery.Step, reply func(forceResult, error)) {
+	mgr.ForceLocal(s, func(err error) {
+		if errors.Is(err, ErrHasLeader) {
+			reply(forceResult{HasLeader: true}, nil)
+			return
+		}
+		reply(forceResult{}, err)
+	})
 }
 
 // ForceRecovery executes a recovery step on the node that hosts its replica and waits for the
 // result.
 func (mgr *Manager) ForceRecovery(ctx context.Context, s recovery.Step) error {
 	if s.Node != mgr.nodeCtx.ID {
-		_, err := forceRPC.Call(ctx, mgr.nodeCtx.Transport, s.Node, s)
+		result, err := forceRPC.Call(ctx, mgr.nodeCtx.Transport, s.Node, s)
+		if result.HasLeader {
+			return ErrHasLeader
+		}
 		return err
 	}
 
