@@ -34,7 +34,10 @@ type RestoreRequest struct {
 	Confirmed bool
 	// AcceptDataLoss allows restoring topics with missing tiered objects or expired records.
 	AcceptDataLoss bool
-	DryRun         bool
+	// AllowLaggingReplicas lets the restore proceed without the replicas that are down or lagging.
+	// Their disks may lack the space for the records that they receive later.
+	AllowLaggingReplicas bool
+	DryRun               bool
 }
 
 // Action is the effect of an operation on a topic.

@@ -50,6 +50,8 @@ type ImportRequest struct {
 	From int64 `json:"From"`
 	// FromSource selects the bucket of Segments. See Selector.
 	FromSource bool `json:"FromSource,omitempty"`
+	// AllowLaggingReplicas is copied from the RestoreRequest by the Target.
+	AllowLaggingReplicas bool `json:"AllowLaggingReplicas,omitempty"`
 }
 
 // Restorer restores topics from a Repository. It has no state: progress is stored in the restored

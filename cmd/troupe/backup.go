@@ -178,6 +178,8 @@ func backupRestoreCommand(a *adminClient) *cobra.Command {
 		`if the point lacks a topic or the offsets: "earlier" uses the latest earlier copy, and "skip" omits it`)
 	params.Bool("accept-data-loss", false,
 		"allow restoring topics with missing tiered objects or records older than their retention")
+	params.Bool("allow-lagging-replicas", false,
+		"do not wait for replicas that are down or lagging; their disks can fill up when they catch up")
 	params.BoolP("yes", "y", false,
 		"allow restoring records without their ACLs or schemas, and adding ACLs and users to a cluster in use")
 

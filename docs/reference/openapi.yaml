@@ -674,6 +674,11 @@ paths:
           description: Allow restoring topics with missing tiered objects or records older than their retention.
           schema: {type: boolean}
           example: false
+        - name: allow-lagging-replicas
+          in: query
+          description: Do not wait for replicas that are down or lagging. Their disks can fill up when they catch up.
+          schema: {type: boolean}
+          example: false
         - name: "yes"
           in: query
           description: Allow restoring records without their ACLs or schemas, and adding ACLs and users to a cluster in use.

@@ -355,6 +355,35 @@ func TestRestoreStopsAtFollowerWithoutDiskSpace(t *testing.T) {
 	c.wantRecords("copy", c.read("t"))
 }
 
+// The disk of a node that is down cannot be checked, and could fill up when the node returns.
+func TestRestoreWithNodeDownRequiresFlag(t *testing.T) {
+	longtest.Require(t)
+	c := startBackupCluster(t, newBucketURL(t), 3, troupetest.Topic("t", 1))
+	c.produce("t", 5)
+	c.createPoint()
+	c.Stop(1)
+	polltest.Until(t, "node 1 to be down", func() bool {
+		return slices.ContainsFunc(hooks.Node(c.Broker(c.via)).Health(c.ctx).Problems,
+			func(p clusterhealth.Problem) bool { return p.Kind == clusterhealth.NodeDown })
+	})
+
+	request := backup.RestoreRequest{Selector: backup.Selector{Topic: "t"}, NewName: "copy"}
+	for _, request.DryRun = range []bool{true, false} {
+		const want = "nodes [1], which are down"
+		_, err := c.service().Restore(c.ctx, request, new(backup.Tracker))
+		if !strings.Contains(fmt.Sprint(err), want) {
+			t.Fatalf("dry run %t: got error %v, want %q", request.DryRun, err, want)
+		}
+	}
+
+	request.AllowLaggingReplicas = true
+	_, err := c.service().Restore(c.ctx, request, new(backup.Tracker))
+	c.check(err)
+	c.Restart(1)
+	inprocess.AwaitMetadata(t, c.Cluster)
+	c.wantRecords("copy", c.read("t"))
+}
+
 // Disabling tiering would delete the adopted segments, and the restore would then report success
 // for an empty topic.
 func TestBackupTieringCannotChangeDuringRestore(t *testing.T) {

@@ -394,7 +394,10 @@ func (m *Manager) Restore(ctx context.Context, req backup.RestoreRequest, t *bac
 	}
 	defer release()
 
-	to := target{m: m, budget: new(topicadmin.Budget)}
+	to := target{
+		m: m, budget: new(topicadmin.Budget),
+		allowLagging: req.AllowLaggingReplicas, nodesUpDeadline: m.node.Now().Add(nodesUpTimeout),
+	}
 	r := backup.Restorer{Repository: repository, Runtime: m.node, Target: to, Local: m.node.Config}
 	if m.options.Owner != nil {
 		r.OwnBucket = m.repository().Bucket

@@ -59,6 +59,9 @@ func resultOf(end int64, err error) (restoreResult, error) {
 type target struct {
 	m      *Manager
 	budget *topicadmin.Budget // replicas of the topics validated so far
+
+	allowLagging    bool      // see backup.RestoreRequest.AllowLaggingReplicas
+	nodesUpDeadline time.Time // end of the wait for nodes that are down
 }
 
 func (t target) CurrentImage() (*metadata.Image, error) { return t.m.currentImage() }
@@ -80,7 +83,10 @@ func (t target) FreeBytes(ctx context.Context) (free int64) {
 func (t target) ValidateTopic(topic backup.NewTopic) error {
 	n := newTopic(topic)
 	n.Budget = t.budget
-	return n.Plan(t.m.options.Topics)
+	if err := n.Plan(t.m.options.Topics); err != nil || t.allowLagging {
+		return err
+	}
+	return t.checkNodesUp(topic)
 }
 
 func newTopic(t backup.NewTopic) topicadmin.NewTopic {
@@ -140,6 +146,7 @@ func (m *Manager) callLeader(
 }
 
 func (t target) Import(ctx context.Context, r backup.ImportRequest) (end int64, err error) {
+	r.AllowLaggingReplicas = t.allowLagging
 	err = t.retry(ctx, r.Topic, func(topic *metadata.Topic) (err error) {
 		end, err = t.m.callLeader(topic.Partitions[r.Partition], func(leader metadata.NodeID) (restoreResult, error) {
 			return callTransfer(ctx, t.m, importRPC, leader, r)
@@ -249,6 +256,13 @@ func (m *Manager) importBatches(
 		return permanentError(fmt.Sprintf("node %d: %v", m.node.ID, err))
 	}
 
+	changesLog := len(r.Segments) > 0 || r.Finish
+	if changesLog && !r.AllowLaggingReplicas {
+		if err := m.checkVotersCaughtUp(ctx, p, ref.View()); err != nil {
+			return err
+		}
+	}
+
 	ctx, release, err := m.transfers.acquireSlot(ctx, m.node)
 	if err != nil {
 		return err
@@ -278,7 +292,7 @@ func (m *Manager) importBatches(
 
 // checkReplicaSpace returns a permanent error if a replica of p lacks the disk space for another
 // segment. It queries the nodes, because a restore can write gigabytes between their periodic space
-// reports. Nodes that do not respond are ignored, so that a restore needs only a majority.
+// reports. Nodes that do not respond are left to checkVotersCaughtUp.
 func (m *Manager) checkReplicaSpace(ctx context.Context, p *metadata.Partition) error {
 	for _, node := range p.Nodes() {
 		if shortage := m.spaceOf(ctx, node).Shortage; shortage != "" {

@@ -125,8 +125,8 @@ func parseRestore(f *backupForm) backup.RestoreRequest {
 		Selector: f.selector(), NewName: f.FormValue("as"), ReplicationFactor: int(factor),
 		SkipOffsets: f.flag("skip-offsets"), SkipExisting: f.flag("skip-existing"), DryRun: f.flag("dry-run"),
 		SkipAccessControl: f.flag("skip-access-control"), Confirmed: f.flag("yes"),
-		AcceptDataLoss: f.flag("accept-data-loss"),
-		MissingTopics:  backup.MissingPolicy(f.FormValue("missing-topics")), Configs: make(map[string]string),
+		AcceptDataLoss: f.flag("accept-data-loss"), AllowLaggingReplicas: f.flag("allow-lagging-replicas"),
+		MissingTopics: backup.MissingPolicy(f.FormValue("missing-topics")), Configs: make(map[string]string),
 	}
 
 	f.require(slices.Contains([]backup.MissingPolicy{"", backup.MissingSkip, backup.MissingEarlier}, r.MissingTopics),

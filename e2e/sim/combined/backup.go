@@ -204,6 +204,10 @@ func isRestored(t *topic) bool { return !strings.HasPrefix(t.name, originalPrefi
 func (s *scenario) restoreVerified(into *cluster, request backup.RestoreRequest) (report backup.Report, ok bool) {
 	request.SkipExisting = true   // The response of a finished restore can be lost.
 	request.AcceptDataLoss = true // The model accounts for retention, and detects any other loss.
+
+	// Restores must overlap with node failures.
+	request.AllowLaggingReplicas = true
+
 	s.eventually("restore the verified point "+request.Point, func() (err error) {
 		report, err = into.restoreBackup(request)
 		s.tracef("restore %s as %q on %s: %v", request.Selector, request.NewName, into.Name, err)
