@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 
+	"go.yaml.in/yaml/v3"
+
 	"github.com/troupe-mq/troupe/cmd/troupe/internal/configprovider"
 	"github.com/troupe-mq/troupe/cmd/troupe/internal/localnode"
 	"github.com/troupe-mq/troupe/cmd/troupe/internal/suggest"
@@ -194,7 +196,7 @@ func (r *resolver) loadYAML(path string) {
 		return
 	}
 
-	var doc map[string]any
+	var doc map[string]yamlValue
 	if err := yamldoc.Unmarshal(text, &doc); err != nil {
 		r.addErrorf("%s: %w", path, err)
 		return
@@ -213,24 +215,35 @@ func (r *resolver) loadYAML(path string) {
 	}
 }
 
-// flatten converts nested YAML maps to dotted keys and lists to comma-separated values. It calls
-// emit for each key.
-func flatten(prefix string, v any, emit func(name, value string)) {
-	switch v := v.(type) {
-	case map[string]any:
-		for k, x := range v {
-			flatten(strings.TrimPrefix(prefix+"."+k, "."), x, emit)
+// yamlValue is a map, a list or a scalar. A scalar retains its text, because YAML's types would
+// change a password such as 007 into 7. The zero value is null.
+type yamlValue struct {
+	fields map[string]yamlValue // nil unless the value is a map
+	text   string               // a scalar, or the comma-separated items of a list
+}
+
+// UnmarshalYAML implements yaml.Unmarshaler.
+func (v *yamlValue) UnmarshalYAML(node *yaml.Node) error {
+	switch node.Kind {
+	case yaml.MappingNode:
+		return node.Decode(&v.fields)
+	case yaml.SequenceNode:
+		var items []string
+		err := node.Decode(&items)
+		v.text = strings.Join(items, ",")
+		return err
+	}
+	return node.Decode(&v.text)
+}
+
+// flatten calls emit for each setting in fields, with the dotted path of its keys.
+func flatten(prefix string, fields map[string]yamlValue, emit func(name, value string)) {
+	for key, v := range fields {
+		if v.fields != nil {
+			flatten(prefix+key+".", v.fields, emit)
+		} else {
+			emit(prefix+key, v.text)
 		}
-	case []any:
-		items := make([]string, len(v))
-		for i, x := range v {
-			items[i] = fmt.Sprint(x)
-		}
-		emit(prefix, strings.Join(items, ","))
-	case nil:
-		emit(prefix, "")
-	default:
-		emit(prefix, fmt.Sprint(v))
 	}
 }
 
