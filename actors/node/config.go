@@ -11,6 +11,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/monitoring/tracebuffer"
 	"github.com/troupe-mq/troupe/actors/monitoring/tracing"
 	"github.com/troupe-mq/troupe/actors/node/internal/logmgr"
+	"github.com/troupe-mq/troupe/actors/node/internal/membership"
 	"github.com/troupe-mq/troupe/actors/node/internal/status"
 	"github.com/troupe-mq/troupe/actors/schemaregistry/host"
 	"github.com/troupe-mq/troupe/actors/security/audit"
@@ -41,6 +42,9 @@ type Scrub = logmgr.ScrubConfig
 
 // StartupFile provides the state of a file that the caller applies before the node serves clients.
 type StartupFile = status.StartupFile
+
+// CloneError is the fatal error of a node that runs on a copy of a running member's data directory.
+type CloneError = membership.CloneError
 
 // Config is the startup configuration of a node.
 type Config struct {

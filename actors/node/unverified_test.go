@@ -9,7 +9,7 @@ import (
 func TestRPCsAllowedWithoutVerification(t *testing.T) {
 	table := newUnstartedNode(t, memoryEnv(), nil).local.rpcs
 	open := slices.DeleteFunc(table.Names(), func(name string) bool { return !table.AllowsUnverified(name) })
-	if want := []string{"handshake", "join-cluster", "rollback-check"}; !slices.Equal(open, want) {
+	if want := []string{"clone-check", "handshake", "join-cluster", "rollback-check"}; !slices.Equal(open, want) {
 		t.Errorf("RPCs allowed without verification = %q, want %q", open, want)
 	}
 }

@@ -39,6 +39,10 @@ func (g guard) interceptStream(
 		}
 	}()
 
+	if isDirectCall(s.Context()) {
+		return g.in.transport.serveDirectCall(s)
+	}
+
 	stream := &filteredStream{ServerStream: s, guard: g}
 	defer stream.awaitDelivery()
 	return next(srv, stream)

@@ -13,8 +13,8 @@ import (
 )
 
 func storageCommand() *cobra.Command {
-	c := &cobra.Command{Use: "storage", Short: "Verify node storage and prepare restored backups"}
-	c.AddCommand(verifyCommand(), markRestoredCommand())
+	c := &cobra.Command{Use: "storage", Short: "Verify node storage and prepare copied data directories"}
+	c.AddCommand(verifyCommand(), markRestoredCommand(), unmarkCloneCommand())
 	return c
 }
 
@@ -88,6 +88,30 @@ Do not use this command if you restored only some nodes. Those nodes are rebuilt
 	c.Flags().StringVar(&dir, "dir", "data", "data directory of a stopped node")
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		if err := storagecmd.MarkRestored(dir, c.OutOrStdout()); err != nil {
+			return runtimeError{err}
+		}
+		return nil
+	}
+	return c
+}
+
+func unmarkCloneCommand() *cobra.Command {
+	var dir string
+	c := &cobra.Command{
+		Use:   "unmark-clone",
+		Short: "Let a node start on a data directory that was rejected as a clone",
+		Long: `Remove the mark that a node leaves in its data directory when the cluster rejects it as a copy of a
+running member. No data is changed.
+
+First stop the other process permanently. Prefer its directory if it still exists, because this copy lacks
+later writes.`,
+		Example: "  troupe storage unmark-clone --dir ./data",
+		Args:    cobra.NoArgs,
+	}
+
+	c.Flags().StringVar(&dir, "dir", "data", "data directory of a stopped node")
+	c.RunE = func(c *cobra.Command, _ []string) error {
+		if err := storagecmd.UnmarkClone(dir, c.OutOrStdout()); err != nil {
 			return runtimeError{err}
 		}
 		return nil

@@ -142,7 +142,7 @@ func (d *drill) prepareUnreadableFile(x incident) func() {
 }
 
 // prepareClone starts a snapshot of a member on another host. The clone advertises the member's
-// address or, in the variant, its own. It must not displace the member.
+// address or, in the variant, its own. It must exit without displacing the member.
 func (d *drill) prepareClone(x incident) func() {
 	member := d.node(x.node)
 	cloneHost := d.lab.Add(d.t)
@@ -167,17 +167,9 @@ func (d *drill) prepareClone(x incident) func() {
 
 	return func() {
 		clone.Start()
-		if x.variant {
-			_, output := clone.WaitExit(polltest.HangTimeout)
-			if !strings.Contains(output, "already running with a copy of this data directory") {
-				d.t.Fatalf("the clone exited without naming the cause:\n%s", output)
-			}
-		} else {
-			// The peers respond to the member's address, so the clone never learns of the conflict.
-			clone.WaitForLog(d.t, `event=node\.isolated`)
-			d.awaitService()
-			clone.Kill()
-			clone.WaitExit(polltest.HangTimeout) // Otherwise, the final verification restarts it.
+		_, output := clone.WaitExit(polltest.HangTimeout)
+		if !strings.Contains(output, "already running with a copy of this data directory") {
+			d.t.Fatalf("the clone exited without naming the cause:\n%s", output)
 		}
 
 		if !member.Running() {

@@ -89,9 +89,9 @@ func (m *Manager) admitNode(_ metadata.NodeID, req joinRequest) (joinResponse, e
 			req.Node.ID, m.nodeCtx.ID, m.nodeCtx.Image().ClusterID)}, nil
 	case m.nodeCtx.Image().ClusterID == "" || self.BootstrapMembers == nil:
 		return joinResponse{RetryReason: "the cluster has not formed yet"}, nil
-	case m.isClone(req.Node.ID, req.Node.Incarnation, req.RunID):
+	case m.detectClone(req.Node.ID, req.Node.Incarnation, req.RunID).Clone:
 		// Its registration would redirect the member's clients and peers.
-		return joinResponse{RetryReason: cloneError{node: req.Node.ID}.Error()}, nil
+		return joinResponse{RetryReason: CloneError{Node: req.Node.ID}.Error()}, nil
 	}
 
 	commands, retryReason := m.admissionCommands(req)

@@ -30,6 +30,10 @@ func (t connectedTransport) Call(context.Context, metadata.NodeID, string, []byt
 	return json.Marshal(t.response)
 }
 
+func (t connectedTransport) CallDirect(context.Context, string, string, []byte) ([]byte, error) {
+	return json.Marshal(t.response)
+}
+
 // newMember returns node 1, which knows run 30 of disk 7 on node 3, and the node's fatal error.
 func newMember(response any) (*Manager, *error) {
 	fatal := new(error)
@@ -66,19 +70,94 @@ func TestRunCheckRejectsCloneOfRunningMember(t *testing.T) {
 		resp, err := m.checkPeerRun(3, next)
 
 		recorded := m.peerRuns.isCurrent(3, next.ID)
-		if err != nil || resp.Clone != c.wantClone || recorded == c.wantClone {
+		if err != nil || resp.Verdict.Clone != c.wantClone || recorded == c.wantClone {
 			t.Errorf("%s: got %+v, %v, recorded=%t; want clone=%t", name, resp, err, recorded, c.wantClone)
 		}
 	}
 }
 
 func TestCloneFailsWithoutRetiringDisk(t *testing.T) {
-	m, fatal := newMember(runCheckResponse{RunID: 10, Clone: true})
+	m, fatal := newMember(runCheckResponse{RunID: 10, Verdict: cloneVerdict{Clone: true}})
 
 	rollback, err := m.checkRun(3)
 
-	if rollback != "" || err == nil || !errors.Is(*fatal, cloneError{node: 1}) {
+	if rollback != "" || err == nil || !errors.Is(*fatal, CloneError{Node: 1}) {
 		t.Errorf("got rollback %q, error %v and fatal error %v; want only a clone error", rollback, err, *fatal)
+	}
+}
+
+// Node 3 is registered at the address "a", and run 31 requests the verdict.
+func TestCloneVerdictIdentifiesMember(t *testing.T) {
+	for name, c := range map[string]struct {
+		connected handshake
+		want      cloneVerdict
+	}{
+		"member is running": {
+			connected: handshake{Incarnation: 7, RunID: 30, Control: "a"},
+			want:      cloneVerdict{Clone: true, OtherIsMember: true},
+		},
+		"other process is not registered": {
+			connected: handshake{Incarnation: 7, RunID: 30, Control: "b"},
+			want:      cloneVerdict{Clone: true},
+		},
+		"other process is not accepted": {
+			connected: handshake{Incarnation: 7, RunID: 32, Control: "a"},
+			want:      cloneVerdict{Clone: true},
+		},
+		"member has restarted": {
+			connected: handshake{Incarnation: 7, RunID: 31, Control: "a"},
+		},
+	} {
+		m, _ := newMember(c.connected)
+		m.nodeCtx.Image().Nodes[3] = &metadata.Node{ID: 3, Incarnation: 7, Control: "a"}
+
+		got := m.detectClone(3, 7, 31)
+
+		if got != c.want {
+			t.Errorf("%s: got %+v, want %+v", name, got, c.want)
+		}
+	}
+}
+
+func TestCloneRejectionIsPermanentUnlessRunWasAccepted(t *testing.T) {
+	for _, wasAccepted := range []bool{false, true} {
+		m, fatal := newMember(runCheckResponse{RunID: 10})
+		if wasAccepted {
+			if _, err := m.checkRun(2); err != nil {
+				t.Fatal(err)
+			}
+		}
+		rejection := runCheckResponse{RunID: 10, Verdict: cloneVerdict{Clone: true, OtherIsMember: true}}
+		m.nodeCtx.Transport = connectedTransport{response: rejection}
+
+		_, _ = m.checkRun(3) // The error is also fatal.
+
+		if want := (CloneError{Node: 1, Permanent: !wasAccepted}); !errors.Is(*fatal, want) {
+			t.Errorf("accepted=%t: got the fatal error %#v, want %#v", wasAccepted, *fatal, want)
+		}
+	}
+}
+
+func TestCloneCheckFailsNodeOnlyIfOtherProcessIsMember(t *testing.T) {
+	for name, c := range map[string]struct {
+		verdict cloneVerdict
+		want    error
+	}{
+		"member is down":            {},
+		"seed is this node's clone": {verdict: cloneVerdict{Clone: true}},
+		"member is running": {
+			verdict: cloneVerdict{Clone: true, OtherIsMember: true},
+			want:    CloneError{Node: 1, Permanent: true},
+		},
+	} {
+		m, fatal := newMember(nil)
+		m.Join = []string{"seed"}
+
+		m.failIfClone(connectedTransport{response: c.verdict})
+
+		if !errors.Is(*fatal, c.want) {
+			t.Errorf("%s: got the fatal error %#v, want %#v", name, *fatal, c.want)
+		}
 	}
 }
 

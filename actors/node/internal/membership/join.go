@@ -13,6 +13,7 @@ import (
 	"github.com/troupe-mq/troupe/actors"
 	"github.com/troupe-mq/troupe/actors/component/rpc"
 	"github.com/troupe-mq/troupe/actors/node/internal/replicamgr"
+	"github.com/troupe-mq/troupe/actors/transport"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
 )
@@ -36,6 +37,9 @@ func (m *Manager) Start() error {
 		}
 		if m.nodeCtx.Stopped() {
 			return context.Canceled // A rejected clone must not open its replicas.
+		}
+		if caller, ok := m.nodeCtx.Transport.(transport.DirectCaller); ok {
+			m.nodeCtx.StartTask(func() { m.watchForClone(caller) })
 		}
 	}
 

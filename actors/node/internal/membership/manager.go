@@ -56,6 +56,7 @@ type Manager struct {
 	peerRuns            peerRuns
 	announcedPeers      announcedPeers
 	rollbackChecked     atomic.Bool // the startup rollback check has finished
+	runAccepted         atomic.Bool // a peer has accepted a run of this process
 
 	handshakeTimeouts rpc.AdaptiveTimeouts[metadata.NodeID]
 	seedTimeouts      rpc.AdaptiveTimeouts[string] // for handshakes, by control address
@@ -106,6 +107,7 @@ func (m *Manager) RegisterRPCs(t *rpc.Registry) {
 	m.rpcs = t
 	handshakeRPC.Handle(t, m.handleHandshake)
 	runCheckRPC.HandleAsync(t, m.handleRunCheck)
+	cloneCheckRPC.HandleAsync(t, m.handleCloneCheck)
 	joinRPC.HandleAsync(t, m.handleJoin)
 	expendableRPC.Handle(t, m.handleExpendable)
 	diskInUseRPC.HandleInGoroutine(t, m.handleDiskInUse)

@@ -36,9 +36,8 @@ type runCheckResponse struct {
 	RunID          uint64    `json:"RunID"`                    // the run that was checked
 	RollbackReason string    `json:"RollbackReason,omitempty"` // empty if no rollback was detected
 	Responder      runReport `json:"Responder"`                // the responder's own run
-	// Clone means that another process runs on the same disk, so the run was not checked or
-	// recorded.
-	Clone bool `json:"Clone,omitempty"`
+	// The run of a clone is neither checked nor recorded.
+	Verdict cloneVerdict `json:"Verdict,omitzero"`
 }
 
 // detectRollback returns an error if the report shows a disk that is older than the known run.
@@ -205,9 +204,9 @@ func (m *Manager) checkPeerRun(from metadata.NodeID, report runReport) (runCheck
 	resp := runCheckResponse{RunID: report.ID, Responder: m.newRunReport()}
 
 	// If the clone's run were recorded, the member's own run would appear to be rolled back.
-	if m.isClone(from, report.Incarnation, report.ID) {
+	resp.Verdict = m.detectClone(from, report.Incarnation, report.ID)
+	if resp.Verdict.Clone {
 		m.nodeCtx.Log.Warn("rejected a second process with the data directory of a running peer", "peer", from)
-		resp.Clone = true
 		return resp, nil
 	}
 
@@ -250,13 +249,14 @@ func (m *Manager) checkRun(peer metadata.NodeID) (rollback string, err error) {
 	if resp.RollbackReason != "" && isCurrentRun {
 		return resp.RollbackReason, nil
 	}
-	if resp.Clone {
-		err := cloneError{node: m.nodeCtx.ID}
+	if resp.Verdict.Clone {
+		err := m.newCloneError(resp.Verdict)
 		if isCurrentRun {
 			m.nodeCtx.FatalUnlessStopping(err)
 		}
 		return "", err
 	}
+	m.runAccepted.Store(true)
 
 	isNewRun, err := m.peerRuns.checkAndRecord(peer, resp.Responder)
 	if err == nil && isNewRun {

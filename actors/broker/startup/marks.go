@@ -1,0 +1,49 @@
+package startup
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"github.com/troupe-mq/troupe/storage/dirsync"
+)
+
+// Mark is an empty file that records a fact about a data directory. It is outside the store, so it
+// can be read and changed without advancing the store's version.
+type Mark string
+
+// RejectedClone marks a copy of the directory of a running member. No broker starts on it.
+const RejectedClone Mark = "REJECTED-CLONE"
+
+// Set durably creates the mark, and dir if it is missing.
+func (m Mark) Set(dir string) error {
+	if err := os.MkdirAll(dir, 0o750); err != nil {
+		return err
+	}
+	if err := os.WriteFile(m.path(dir), nil, 0o600); err != nil {
+		return err
+	}
+	return dirsync.Entries(dir)
+}
+
+// IsSet reports whether dir has the mark. It returns false for an unreadable directory, which is
+// reported when the store is opened.
+func (m Mark) IsSet(dir string) bool {
+	_, err := os.Stat(m.path(dir))
+	return err == nil
+}
+
+// Clear durably removes the mark, if it exists.
+func (m Mark) Clear(dir string) error {
+	err := os.Remove(m.path(dir))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	return dirsync.Entries(dir)
+}
+
+func (m Mark) path(dir string) string { return filepath.Join(dir, string(m)) }
