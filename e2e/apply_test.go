@@ -10,7 +10,9 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
@@ -96,6 +98,16 @@ func TestApplyAtServerStartupExitsOrReportsRejection(t *testing.T) {
 	awaitStatus(t, port, "startup-file-rejected", "INVALID_REPLICATION_FACTOR")
 	waitReady(t, port)
 	polltest.Eventually(t, "node serves clients", client.Ping)
+
+	// The request must not create the declared topic, or the corrected file would only update it.
+	autoCreate := &kmsg.MetadataRequest{
+		AllowAutoTopicCreation: true, Topics: []kmsg.MetadataRequestTopic{{Topic: new("orders")}},
+	}
+	response, err := autoCreate.RequestWith(t.Context(), client.SeedBrokers()[0])
+	if err != nil {
+		t.Fatal(err)
+	}
+	checkEqual(t, "error code of the declared topic", response.Topics[0].ErrorCode, kerr.UnknownTopicOrPartition.Code)
 
 	writeApplyFile(t, dir, "topics: [{name: orders}]")
 	server.waitOutput("create  topic  orders  applied")

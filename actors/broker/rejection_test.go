@@ -21,6 +21,8 @@ type switchedFile struct{ pending atomic.Bool }
 
 func (*switchedFile) Failure() string { return "" }
 
+func (*switchedFile) IsTopicPending(string) bool { return false }
+
 func (f *switchedFile) CheckAdmission() error {
 	if f.pending.Load() {
 		return errors.New("the file is pending")

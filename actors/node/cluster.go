@@ -92,6 +92,11 @@ func (svc *services) Self() metadata.NodeID { return svc.nodeCtx.ID }
 // Image implements handler.MetadataStore.
 func (svc *services) Image() *metadata.Image { return svc.nodeCtx.Image() }
 
+// IsTopicPending implements handler.BrokerConfig.
+func (svc *services) IsTopicPending(name string) bool {
+	return svc.config.StartupFile != nil && svc.config.StartupFile.IsTopicPending(name)
+}
+
 // Alive implements handler.Topology.
 func (svc *services) Alive(id metadata.NodeID) bool { return svc.nodeCtx.Alive(id) }
 

@@ -41,7 +41,12 @@ type Disk = logmgr.DiskConfig
 type Scrub = logmgr.ScrubConfig
 
 // StartupFile provides the state of a file that the caller applies before the node serves clients.
-type StartupFile = status.StartupFile
+type StartupFile interface {
+	status.StartupFile
+	// IsTopicPending reports whether the file declares the topic and is not applied yet. It must be
+	// safe for concurrent use and must not block.
+	IsTopicPending(name string) bool
+}
 
 // CloneError is the fatal error of a node that runs on a copy of a running member's data directory.
 type CloneError = membership.CloneError

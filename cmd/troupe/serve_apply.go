@@ -145,6 +145,11 @@ func (f *startupFile) Failure() string {
 	return *failure
 }
 
+// IsTopicPending implements node.StartupFile.
+func (f *startupFile) IsTopicPending(name string) bool {
+	return !f.isApplied() && f.content.Load().DeclaresTopic(name)
+}
+
 // isApplied reports whether the local metadata records the file, and thus contains its changes.
 func (f *startupFile) isApplied() bool {
 	if f.applied.Load() {

@@ -150,6 +150,8 @@ type BrokerConfig interface {
 	// TopicSetting returns the topic's override for a setting, or the broker default if it is not
 	// set.
 	TopicSetting(t *metadata.Topic, name string) configdef.Value
+	// IsTopicPending reports whether the node's startup file declares the topic and is not applied yet.
+	IsTopicPending(name string) bool
 	// LogLevel returns the minimum log level: debug, info, warn or error.
 	LogLevel() string
 	// SetLogLevel changes the log level until the process exits.

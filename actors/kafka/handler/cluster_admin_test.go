@@ -95,6 +95,8 @@ func (f *fakeCluster) InFlight() *inflight.Counters { return &f.counters }
 
 func (f *fakeCluster) SystemCreations() *topicadmin.SystemCreations { return &f.creations }
 
+func (f *fakeCluster) IsTopicPending(string) bool { return false }
+
 func (f *fakeCluster) MaxReplicasPerNode() int { return 1000 }
 
 func (f *fakeCluster) ClusterTime() time.Time { return time.Now() }

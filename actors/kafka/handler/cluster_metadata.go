@@ -105,6 +105,12 @@ func (c *Call) describedRaftGroups(request *kmsg.MetadataRequest) iter.Seq[stora
 // autoCreateTopic creates a topic that a request refers to. It returns nil if the topic already
 // exists, and LEADER_NOT_AVAILABLE for transient failures.
 func (c *Call) autoCreateTopic(ctx context.Context, n *topicadmin.NewTopic) error {
+	// With default settings, the topic could delete records that the file's settings would retain.
+	if c.Cluster.IsTopicPending(n.Name) {
+		return protocol.Errorf(kerr.UnknownTopicOrPartition,
+			"topic %s is not created automatically, because a startup file that is not applied yet declares it", n.Name)
+	}
+
 	err := c.Cluster.AwaitBootstrap(ctx)
 	if err == nil {
 		err = ctx.Err() // After a timeout, the client's retry creates the remaining topics.

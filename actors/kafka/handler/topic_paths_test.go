@@ -181,3 +181,28 @@ func TestAutoCreationSharesThePartitionLimit(t *testing.T) {
 	assertKafkaError(t, "one more partition", (&Call{Cluster: c}).autoCreateTopic(t.Context(), n),
 		kerr.PolicyViolation, "partitions per request")
 }
+
+// pendingFileCluster has an unapplied startup file that declares the topic "declared".
+type pendingFileCluster struct{ *limitedCluster }
+
+func (pendingFileCluster) IsTopicPending(name string) bool { return name == "declared" }
+
+func TestAutoCreateSkipsTopicOfPendingStartupFile(t *testing.T) {
+	c := pendingFileCluster{&limitedCluster{fakeCluster: newFakeCluster(t, 3), maxReplicas: 1000}}
+	request := &kmsg.MetadataRequest{
+		Version: 9, AllowAutoTopicCreation: true,
+		Topics: []kmsg.MetadataRequestTopic{{Topic: new("declared")}, {Topic: new("other")}},
+	}
+
+	response := callHandler[*kmsg.MetadataResponse](t, c, clusterMetadata, request)
+
+	if got, want := response.Topics[0].ErrorCode, kerr.UnknownTopicOrPartition.Code; got != want {
+		t.Errorf("got error code %d for the declared topic, want %d", got, want)
+	}
+	if c.Image().Topics["declared"] != nil {
+		t.Error("the declared topic was created with default settings")
+	}
+	if c.Image().Topics["other"] == nil {
+		t.Error("the undeclared topic was not created")
+	}
+}

@@ -93,6 +93,11 @@ func (s *StartupFile) HasMissingACLs(existing *metadata.ACLs) bool {
 	return slices.ContainsFunc(s.file.acls, func(a acls.ACL) bool { return !exists[toMetadataACL(a)] })
 }
 
+// DeclaresTopic reports whether the file lists the named topic.
+func (s *StartupFile) DeclaresTopic(name string) bool {
+	return slices.ContainsFunc(s.file.Topics, func(t topic) bool { return t.Name == name })
+}
+
 // Digest identifies the file's text in a History.
 func (s *StartupFile) Digest() string { return s.file.version.text }
 
