@@ -115,6 +115,42 @@ func TestApplyAtServerStartupExitsOrReportsRejection(t *testing.T) {
 	server.waitExit(-1)
 }
 
+func TestApplyAtFirstJoinOnlyReportsDifferences(t *testing.T) {
+	longtest.Require(t)
+	t.Parallel()
+
+	c := startCluster(t, 1)
+	c.CreateTopic("existing", 1, 1)
+	dir := t.TempDir()
+	file := filepath.Join(dir, "apply.yaml")
+	writeApplyFile(t, dir, "topics: [{name: orders, replicas: 1}]")
+	joiner := c.Add()
+	joiner.Join(c.Node(1))
+	joiner.Args("--apply=" + file)
+
+	// The node becomes ready when it stops waiting for the file. A restart must not end its doubt.
+	joiner.Restart()
+	joiner.Stop()
+	joiner.Restart()
+
+	joiner.WaitForLog(t, "this node is new to cluster")
+	topics, err := c.Admin().ListTopics(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	checkEqual(t, "the new node created its topic", topics.Has("orders"), false)
+
+	// After the operator has confirmed the cluster, the node applies later files itself.
+	if output, err := joiner.Troupe("apply", "-f", file, "-b", c.Node(1).Addr()); err != nil {
+		t.Fatalf("apply the file: %v: %s", err, output)
+	}
+	joiner.WaitForLog(t, "applied startup file")
+	joiner.Stop()
+	writeApplyFile(t, dir, "topics: [{name: later, replicas: 1}]")
+	joiner.Restart()
+	joiner.WaitForLog(t, "create  topic  later  applied")
+}
+
 func TestApplyWaitsForDevCluster(t *testing.T) {
 	longtest.Require(t)
 	t.Parallel()

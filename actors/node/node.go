@@ -96,6 +96,12 @@ func (n *Node) Ready() <-chan struct{} { return n.ready }
 // node and need not restart it.
 func (n *Node) Removed() <-chan struct{} { return n.local.members.Removed() }
 
+// FormedCluster reports whether the node's disk is one of those that bootstrapped its cluster.
+func (n *Node) FormedCluster() bool {
+	id := n.local.nodeCtx.Identity()
+	return id.BootstrapMembers[id.NodeID] == id.Incarnation
+}
+
 // HealthView returns this node's view of the health of all nodes.
 func (n *Node) HealthView() *nodehealth.View { return n.local.nodeCtx.Health() }
 

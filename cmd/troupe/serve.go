@@ -111,6 +111,9 @@ func serve(ctx context.Context, c *config.Config, faults *faultinject.Faults, fi
 	if err := file.install(internal); err != nil {
 		return err
 	}
+	if err := file.prepare(c); err != nil {
+		return err
+	}
 
 	identity, err := loadPeerIdentity(c.PeerTLS, metadata.NodeID(c.NodeID))
 	if err != nil {

@@ -7,8 +7,10 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"net/http"
 	"os"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -18,6 +20,7 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/broker"
 	"github.com/troupe-mq/troupe/actors/broker/hooks"
+	"github.com/troupe-mq/troupe/actors/broker/startup"
 	"github.com/troupe-mq/troupe/actors/kafka/server"
 	"github.com/troupe-mq/troupe/actors/node"
 	"github.com/troupe-mq/troupe/actors/schemaregistry/host"
@@ -25,7 +28,9 @@ import (
 	"github.com/troupe-mq/troupe/actors/web/httpauth"
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
 	"github.com/troupe-mq/troupe/cmd/troupe/cli/apply"
+	"github.com/troupe-mq/troupe/cmd/troupe/internal/config"
 	"github.com/troupe-mq/troupe/cmd/troupe/internal/dev"
+	"github.com/troupe-mq/troupe/cmd/troupe/internal/resources"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
@@ -53,6 +58,8 @@ type startupFile struct {
 	apply.Startup
 	history  apply.History
 	clientID string // prefix of the client IDs that apply the file
+	dataDir  string
+	peers    []metadata.NodeID // configured initial members
 
 	node    atomic.Pointer[node.Node]
 	content atomic.Pointer[apply.StartupFile] // the last valid content of Path
@@ -98,6 +105,48 @@ func (f *startupFile) install(o *hooks.Options) error {
 		}
 	}
 	return nil
+}
+
+// prepare must be called before the node starts. It marks a new data directory, so that the node
+// still doubts the cluster that it joins after a restart.
+func (f *startupFile) prepare(c *config.Config) error {
+	f.dataDir = c.DataDir
+	for _, id := range slices.Sorted(maps.Keys(c.Peers)) {
+		f.peers = append(f.peers, metadata.NodeID(id))
+	}
+
+	if f.Path == "" || !startup.IsNewDataDir(c.DataDir) {
+		return nil
+	}
+	if err := startup.UnconfirmedFile.Set(c.DataDir); err != nil {
+		return runtimeError{errors.Join(err, resources.CheckWritable(c.DataDir))}
+	}
+	return nil
+}
+
+// reasonToDoubt returns the reason why the node may be in another cluster than the file was written
+// for, or "". Creating the file's topics there would give clients that reach both clusters two IDs
+// for one name, after which franz-go stops consuming.
+func (f *startupFile) reasonToDoubt(image *metadata.Image, formedCluster bool) string {
+	for _, id := range f.peers {
+		isKnown := image.Nodes[id] != nil || len(image.RetiredIncarnations[id]) > 0 ||
+			slices.Contains(image.UnregisteredInitialNodes(), id)
+		if !isKnown {
+			return fmt.Sprintf("node %d in peers has never been a member of cluster %s", id, image.ClusterID)
+		}
+	}
+
+	if !formedCluster && startup.UnconfirmedFile.IsSet(f.dataDir) {
+		return fmt.Sprintf("this node is new to cluster %s", image.ClusterID)
+	}
+	return ""
+}
+
+// confirmCluster lets the node apply later files, because its cluster has recorded the current one.
+func (f *startupFile) confirmCluster(log *slog.Logger) {
+	if err := startup.UnconfirmedFile.Clear(f.dataDir); err != nil {
+		log.Warn("failed to record that the startup file is applied; the next start will retry", "error", err)
+	}
 }
 
 // startupHandler closes client connections until the file is applied. Otherwise, a waiting client
@@ -189,6 +238,7 @@ func (f *startupFile) run(ctx context.Context, b *broker.Broker, settings map[st
 		output, err := f.attempt(ctx, b, settings)
 		if err == nil {
 			log.Info("applied startup file", "file", f.Path, "changes", output)
+			f.confirmCluster(log)
 			return nil
 		}
 
@@ -219,6 +269,7 @@ func (f *startupFile) run(ctx context.Context, b *broker.Broker, settings map[st
 		}
 	}
 	log.Info("skipped startup file and its passwords, because it was already applied", "file", f.Path)
+	f.confirmCluster(log)
 	return nil
 }
 
@@ -251,9 +302,11 @@ func (f *startupFile) recordFailure(image *metadata.Image, err error) {
 var errNoMetadataQuorum = errors.New("no metadata quorum")
 
 // isRejection reports whether the failure of an attempt can be the file's fault. A timeout cannot,
-// and it must not hide the real cause when the other nodes exit during an attempt.
+// and it must not hide the real cause when the other nodes exit during an attempt. Neither can a
+// difference, which an initial member may be about to apply.
 func isRejection(err error) bool {
-	return !cli.HasCause(err, kerr.RequestTimedOut) && !errors.Is(err, errNoMetadataQuorum)
+	hasNoResult := cli.HasCause(err, kerr.RequestTimedOut) || errors.Is(err, errNoMetadataQuorum)
+	return !hasNoResult && !errors.Is(err, apply.ErrDiffers)
 }
 
 // attempt applies and records the file. It accesses the history directly, so that a restart does
@@ -291,11 +344,30 @@ func (f *startupFile) attempt(ctx context.Context, b *broker.Broker, settings ma
 	if err != nil {
 		return "", err
 	}
-	output, err := file.Apply(ctx, tool, "", append(opts, kgo.ClientID(f.clientID))...)
+	output, err := f.applyOrCompare(ctx, file, tool, append(opts, kgo.ClientID(f.clientID)))
 	if err != nil || f.isApplied() {
 		return output, err
 	}
 	return output, record()
+}
+
+// applyOrCompare applies the file, unless the node may be in the wrong cluster. It then succeeds
+// only if the cluster already matches the file.
+func (f *startupFile) applyOrCompare(
+	ctx context.Context, file *apply.StartupFile, tool *cli.Tool, opts []kgo.Opt,
+) (output string, err error) {
+	n := f.node.Load()
+	doubt := f.reasonToDoubt(n.Image(), n.FormedCluster())
+	if doubt == "" {
+		return file.Apply(ctx, tool, "", opts...)
+	}
+
+	output, err = file.Compare(ctx, tool, opts...)
+	if errors.Is(err, apply.ErrDiffers) {
+		err = fmt.Errorf("%w, and %s: check join, peers and data.dir; if this is the intended cluster, "+
+			"run troupe apply -f with the file against another node", apply.ErrDiffers, doubt)
+	}
+	return output, err
 }
 
 func newOwnListenerTool(b *broker.Broker, settings map[string]string) (*cli.Tool, []kgo.Opt, error) {

@@ -9,10 +9,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/troupe-mq/troupe/actors/broker/hooks"
+	"github.com/troupe-mq/troupe/actors/broker/startup"
 	"github.com/troupe-mq/troupe/actors/schemaregistry/host"
 	"github.com/troupe-mq/troupe/actors/web/httpauth"
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
 	"github.com/troupe-mq/troupe/cmd/troupe/internal/dev"
+	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
 func TestRegistryWaitsForStartupFile(t *testing.T) {
@@ -44,6 +46,37 @@ func TestLostQuorumIsNoRejectionOfStartupFile(t *testing.T) {
 	} {
 		if got := isRejection(err); got != want {
 			t.Errorf("isRejection(%q) = %t, want %t", err, got, want)
+		}
+	}
+}
+
+func TestStartupFileDoubtsUnconfirmedCluster(t *testing.T) {
+	image := metadata.NewMachine().Image()
+	image.Nodes[1] = &metadata.Node{ID: 1}
+	image.RetiredIncarnations = map[metadata.NodeID][]uint64{2: {20}}
+
+	for name, c := range map[string]struct {
+		peers                   []metadata.NodeID
+		formedCluster, isNewDir bool
+		wantDoubt               bool
+	}{
+		"initial member":          {formedCluster: true, isNewDir: true},
+		"new node":                {isNewDir: true, wantDoubt: true},
+		"confirmed node":          {},
+		"a peer was removed":      {peers: []metadata.NodeID{1, 2}, formedCluster: true},
+		"disk of another cluster": {peers: []metadata.NodeID{1, 3}, formedCluster: true, wantDoubt: true},
+	} {
+		file := startupFile{dataDir: t.TempDir(), peers: c.peers}
+		if c.isNewDir {
+			if err := startup.UnconfirmedFile.Set(file.dataDir); err != nil {
+				t.Fatal(err)
+			}
+		}
+
+		reason := file.reasonToDoubt(image, c.formedCluster)
+
+		if got := reason != ""; got != c.wantDoubt {
+			t.Errorf("%s: got doubt=%t (%q), want %t", name, got, reason, c.wantDoubt)
 		}
 	}
 }

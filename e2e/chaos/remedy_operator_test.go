@@ -368,9 +368,10 @@ func (d *drill) correctStartupFile(n *cluster.Node, evidence string) bool {
 		return false
 	}
 
-	// If the file still declared the topic, the node could later create it in a foreign cluster, and
-	// franz-go permanently fails a topic whose ID changes.
-	d.must("correct the startup file", os.WriteFile(m.rejectedFile, []byte("topics: []\n"), 0o600))
+	// The file still declares the topic, which the node must not create if it later runs in a foreign
+	// cluster: franz-go permanently fails a topic whose ID changes.
+	text := fmt.Sprintf("topics: [{name: %s}]\n", replicatedTopic)
+	d.must("correct the startup file", os.WriteFile(m.rejectedFile, []byte(text), 0o600))
 	m.rejectedFile = ""
 	return true
 }

@@ -13,8 +13,13 @@ import (
 // can be read and changed without advancing the store's version.
 type Mark string
 
-// RejectedClone marks a copy of the directory of a running member. No broker starts on it.
-const RejectedClone Mark = "REJECTED-CLONE"
+const (
+	// RejectedClone marks a copy of the directory of a running member. No broker starts on it.
+	RejectedClone Mark = "REJECTED-CLONE"
+	// UnconfirmedFile marks a directory that was created with a startup file, until the node's
+	// cluster has recorded that file or a later one.
+	UnconfirmedFile Mark = "UNCONFIRMED-STARTUP-FILE"
+)
 
 // Set durably creates the mark, and dir if it is missing.
 func (m Mark) Set(dir string) error {

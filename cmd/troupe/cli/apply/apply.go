@@ -33,6 +33,7 @@ type applier struct {
 	wait         time.Duration
 	ifChanged    string // name of the History; empty applies the file unconditionally
 	atStartup    bool
+	compareOnly  bool // fail with ErrDiffers instead of changing anything
 }
 
 var historyName = regexp.MustCompile(`^[a-z0-9-]{0,64}$`)
@@ -189,6 +190,9 @@ func (a *applier) attempt(ctx context.Context, c *cobra.Command, p *plan) (err e
 // reconcile builds, validates, executes and verifies p.
 func (a *applier) reconcile(ctx context.Context, p *plan) error {
 	err := p.build(ctx)
+	if err == nil && a.compareOnly && len(p.changes()) > 0 {
+		return ErrDiffers
+	}
 	if err == nil {
 		err = p.validate(ctx)
 	}

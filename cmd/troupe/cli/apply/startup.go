@@ -106,6 +106,16 @@ func (s *StartupFile) SetsPassword(name string) bool {
 	return slices.ContainsFunc(s.file.Users, func(u user) bool { return u.Name == name && u.password != "" })
 }
 
+// ErrDiffers is returned by Compare if applying the file would change the cluster.
+var ErrDiffers = errors.New("the cluster differs from the file")
+
+// Compare is like Apply, but changes nothing. If it returns ErrDiffers, output lists the differences.
+func (s *StartupFile) Compare(ctx context.Context, t *cli.Tool, opts ...kgo.Opt) (output string, err error) {
+	readOnly := *s
+	readOnly.applier.compareOnly = true
+	return readOnly.Apply(ctx, t, "", opts...)
+}
+
 // Apply makes one attempt to apply the file. ifChanged is the value of --if-changed, or empty. It
 // returns the output of `troupe apply`, also after an error.
 func (s *StartupFile) Apply(
