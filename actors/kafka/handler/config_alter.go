@@ -329,7 +329,7 @@ func checkBrokerSetting(name string, value *string) *protocol.Error {
 			"Cannot update these configs dynamically: [%s]: set it in the node's startup configuration", name)
 	case d == nil && configdef.IsSecurityName(name):
 		return protocol.Errorf(kerr.InvalidRequest, "unsupported security or listener setting %s", name)
-	case d == nil && strings.HasPrefix(name, "troupe."):
+	case d == nil && strings.HasPrefix(name, "troupe.") && !strings.HasPrefix(name, clusterinfo.AppliedFilePrefix):
 		return unknownTroupeSettingError(name)
 	case d == nil:
 		return configdef.CheckResolved(name, *value)

@@ -3,6 +3,8 @@ package handler
 import (
 	"strings"
 	"testing"
+
+	"github.com/troupe-mq/troupe/actors/component/clusterinfo"
 )
 
 func TestStartupSettingsRejectDynamicChanges(t *testing.T) {
@@ -38,5 +40,14 @@ func TestTroupeTopicSettingIsRejectedForBrokers(t *testing.T) {
 		if err == nil || !strings.Contains(err.Error(), test.wantMessage) {
 			t.Errorf("%s: got error %v, want one that contains %q", test.name, err, test.wantMessage)
 		}
+	}
+}
+
+// troupe apply records its files through the Kafka API.
+func TestAppliedFileIsAcceptedAsBrokerSetting(t *testing.T) {
+	name := clusterinfo.AppliedFilePrefix + "pipeline.00000001.digest"
+
+	if err := checkBrokerSetting(name, new("true")); err != nil {
+		t.Errorf("%s: got error %v, want none", name, err)
 	}
 }
