@@ -28,6 +28,10 @@ const (
 	ConsoleOff  = "false" // disables the console
 )
 
+// consolePageMemoryDivisor limits the Kafka responses of a console page to a fraction of the node's
+// memory.
+const consolePageMemoryDivisor = 8
+
 // openConsole creates the console and returns its handler with access control applied. It returns
 // nil if the console is disabled.
 func (b *Broker) openConsole(g *httpauth.Gate) http.Handler {
@@ -44,6 +48,7 @@ func (b *Broker) openConsole(g *httpauth.Gate) http.Handler {
 		Logger:  c.Logger,
 		Version: b.nodeConfig.Version,
 	}
+	o.PageMemoryBytes = b.nodeConfig.Memory / consolePageMemoryDivisor
 	o.Prometheus = c.Prometheus
 	o.ClusterID = func() string { return b.node.Image().ClusterID }
 	o.TopicDefault = b.node.TopicDefault

@@ -21,6 +21,9 @@ type Client struct {
 	Raw *kgo.Client
 	// CoordinatorTimeout limits the retries of one request. Zero disables them.
 	CoordinatorTimeout time.Duration
+	// Reserve, if not nil, is called with the estimated memory for a group's partitions before they
+	// are expanded. Its error becomes the error of that group.
+	Reserve func(bytes int64) error
 }
 
 // New returns a Client that sends requests through k.

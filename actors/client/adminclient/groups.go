@@ -83,9 +83,19 @@ func (cl Client) DescribeAnyGroup(ctx context.Context, name string) (*Group, err
 // DescribeAnyGroups sets the state and members of each group, or its Err.
 func (cl Client) DescribeAnyGroups(ctx context.Context, all ...*Group) {
 	cl.describeOnce(ctx, all)
+	cl.retryConnectionFailures(ctx, all)
 
-	// The client's broker list can include a node that has stopped, and franz-go does not retry a failed
-	// connection to find or reach a coordinator. Metadata refreshes the list.
+	for _, g := range all {
+		if err := cl.reserve(g.assignmentProgressBytes()); err != nil {
+			g.Members, g.Err = nil, err
+		}
+	}
+}
+
+// retryConnectionFailures describes the groups again whose coordinator was unreachable. The client's
+// broker list can include a node that has stopped, and franz-go does not retry a failed connection
+// to find or reach a coordinator. Metadata refreshes the list.
+func (cl Client) retryConnectionFailures(ctx context.Context, all []*Group) {
 	failed := slices.DeleteFunc(slices.Clone(all), func(g *Group) bool { return !isConnectionFailure(g.Err) })
 	if len(failed) == 0 {
 		return
@@ -109,20 +119,29 @@ func isConnectionFailure(err error) bool {
 // types. The error of the classic API persists unless another API finds the group.
 func (cl Client) describeOnce(ctx context.Context, all []*Group) {
 	all = slices.Clone(all)
-	for _, describe := range []func(context.Context, []*Group){
+	for _, describe := range []func(context.Context, []*Group) error{
 		cl.describeClassic, cl.describeConsumer, cl.describeShare, cl.describeStreams,
 	} {
 		if len(all) == 0 {
 			return // An empty request would describe all groups.
 		}
-		describe(ctx, all)
+
+		err := describe(ctx, all)
 		all = slices.DeleteFunc(all, func(g *Group) bool {
 			return g.Err == nil || errors.Is(g.Err, kerr.CoordinatorNotAvailable)
 		})
+
+		// The rejected response may have described any of the remaining groups.
+		if HasCause(err, ErrTooLarge) {
+			for _, g := range all {
+				g.Err = ErrTooLarge
+			}
+			return
+		}
 	}
 }
 
-func (cl Client) describeClassic(ctx context.Context, all []*Group) {
+func (cl Client) describeClassic(ctx context.Context, all []*Group) error {
 	described, err := cl.DescribeGroups(ctx, groupNames(all)...)
 	for _, g := range all {
 		d, ok := described[g.Name]
@@ -145,10 +164,11 @@ func (cl Client) describeClassic(ctx context.Context, all []*Group) {
 			g.addMember(m.MemberID, m.InstanceID, m.ClientID, m.ClientHost, assigned)
 		}
 	}
+	return err
 }
 
-func (cl Client) describeConsumer(ctx context.Context, all []*Group) {
-	described, _ := cl.DescribeConsumerGroups(ctx, groupNames(all)...)
+func (cl Client) describeConsumer(ctx context.Context, all []*Group) error {
+	described, err := cl.DescribeConsumerGroups(ctx, groupNames(all)...)
 	for _, g := range all {
 		d, ok := described[g.Name]
 		if !ok || d.Err != nil {
@@ -166,10 +186,11 @@ func (cl Client) describeConsumer(ctx context.Context, all []*Group) {
 			}
 		}
 	}
+	return err
 }
 
-func (cl Client) describeShare(ctx context.Context, all []*Group) {
-	described, _ := cl.DescribeShareGroups(ctx, groupNames(all)...)
+func (cl Client) describeShare(ctx context.Context, all []*Group) error {
+	described, err := cl.DescribeShareGroups(ctx, groupNames(all)...)
 	for _, g := range all {
 		if d, ok := described[g.Name]; ok && d.Err == nil {
 			g.setDescription(ShareGroup, d.GroupState, d.Assignor, d.Coordinator)
@@ -178,9 +199,10 @@ func (cl Client) describeShare(ctx context.Context, all []*Group) {
 			}
 		}
 	}
+	return err
 }
 
-func (cl Client) describeStreams(ctx context.Context, all []*Group) {
+func (cl Client) describeStreams(ctx context.Context, all []*Group) error {
 	coordinators, _ := withCoordinatorRetry(ctx, cl,
 		func(ctx context.Context, names []string) (kadm.FindCoordinatorResponses, error) {
 			found := cl.FindGroupCoordinators(ctx, names...)
@@ -194,21 +216,41 @@ func (cl Client) describeStreams(ctx context.Context, all []*Group) {
 		}
 	}
 
+	var errs []error
 	for node, groups := range byNode {
 		r := kmsg.NewPtrStreamsGroupDescribeRequest()
 		r.Groups = groupNames(groups)
 		resp, err := cl.Raw.Broker(int(node)).RetriableRequest(ctx, r)
 		if err != nil {
+			errs = append(errs, err)
 			continue
 		}
 
 		for _, d := range resp.(*kmsg.StreamsGroupDescribeResponse).Groups {
-			if i := slices.Index(r.Groups, d.Group); i >= 0 && d.ErrorCode == 0 && d.Topology != nil {
-				c := coordinators[d.Group]
-				groups[i].setStreamsDescription(&d, kadm.BrokerDetail{NodeID: node, Host: c.Host, Port: c.Port})
+			i := slices.Index(r.Groups, d.Group)
+			if i < 0 || d.ErrorCode != 0 || d.Topology == nil {
+				continue
 			}
+			if err := cl.reserve(countSourcePartitions(&d) * setEntryBytes); err != nil {
+				groups[i].Err = err
+				continue
+			}
+
+			c := coordinators[d.Group]
+			groups[i].setStreamsDescription(&d, kadm.BrokerDetail{NodeID: node, Host: c.Host, Port: c.Port})
 		}
 	}
+	return errors.Join(errs...)
+}
+
+// countSourcePartitions returns the number of assigned partitions. Each task has a partition in every
+// source topic, so the size of the response does not bound this number.
+func countSourcePartitions(d *kmsg.StreamsGroupDescribeResponseGroup) (n int64) {
+	count := func(_ string, partitions ...int32) { n += int64(len(partitions)) }
+	for i := range d.Members {
+		topology.ForEachAssignedSource(d, &d.Members[i], count)
+	}
+	return n
 }
 
 func (g *Group) setStreamsDescription(d *kmsg.StreamsGroupDescribeResponseGroup, coordinator kadm.BrokerDetail) {
@@ -268,6 +310,10 @@ func (cl Client) LoadCommitted(ctx context.Context, all ...*Group) error {
 				g.CommittedErr = sharesErr
 			} else {
 				g.Committed, g.CommittedErr = fetched[g.Name].Fetched, fetched[g.Name].Err
+			}
+
+			if err := cl.reserve(g.committedProgressBytes()); err != nil {
+				g.Committed, g.ShareOffsets, g.CommittedErr = nil, nil, err
 			}
 			first = cmp.Or(first, g.CommittedErr)
 		}

@@ -26,8 +26,9 @@ type PartitionLag struct {
 func Topics(groups ...*Group) []string {
 	topics := map[string]bool{}
 	for _, g := range groups {
-		for _, p := range g.Progress() {
-			topics[p.Topic] = true
+		g.Committed.Each(func(o kadm.OffsetResponse) { topics[o.Topic] = true })
+		for _, m := range g.Members {
+			m.Assigned.Each(func(topic string, _ int32) { topics[topic] = true })
 		}
 	}
 	return slices.Sorted(maps.Keys(topics))

@@ -14,7 +14,10 @@ type login struct {
 	err    error
 }
 
-type loginKey struct{}
+type (
+	loginKey struct{}
+	leaseKey struct{}
+)
 
 // handle registers a page or form. It authenticates the request once and waits for one of the
 // caller's slots of the route.
@@ -23,6 +26,10 @@ func (c *Console) handle(pattern string, next http.HandlerFunc) {
 	c.mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
 		caller, err := c.authenticate(r)
 		r = r.WithContext(context.WithValue(r.Context(), loginKey{}, login{caller: caller, err: err}))
+
+		lease := c.newLease(r.Context())
+		defer c.endLease(lease)
+		r = r.WithContext(context.WithValue(r.Context(), leaseKey{}, lease))
 
 		if r.Method != http.MethodPost {
 			r.Body = http.NoBody // FormValue would parse a multipart body of any size

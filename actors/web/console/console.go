@@ -75,6 +75,9 @@ type Options struct {
 	RetainsTraces bool
 	// PageTimeout limits the time to serve a page. Zero selects defaultPageTimeout.
 	PageTimeout time.Duration
+	// PageMemoryBytes limits the estimated memory for the Kafka responses of one request. Values below
+	// minPageMemoryBytes are raised to it.
+	PageMemoryBytes int64
 }
 
 // Console is the HTTP handler for Path. Its methods are safe for concurrent use.
@@ -97,7 +100,7 @@ type Console struct {
 
 	mu       sync.Mutex
 	sessions map[sessionKey]*session
-	uses     uint64 // number of session lookups, which orders sessions for eviction
+	uses     uint64 // number of session uses, which orders sessions for eviction
 	closed   bool
 }
 
@@ -122,6 +125,7 @@ func New(o Options) *Console {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
 	o.PageTimeout = cmp.Or(o.PageTimeout, defaultPageTimeout)
+	o.PageMemoryBytes = max(o.PageMemoryBytes, minPageMemoryBytes)
 
 	c := &Console{
 		options:      o,
@@ -227,7 +231,8 @@ func (c *Console) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 // available, so that jobs can commit their progress.
 func (c *Console) StopJobs() { c.redrives.Close() }
 
-// Close stops all jobs and closes the console's connections.
+// Close stops all jobs and closes the console's connections. A running request closes its
+// connections when it ends.
 func (c *Console) Close() {
 	c.StopJobs()
 	if c.prometheus != nil {

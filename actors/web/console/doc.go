@@ -6,6 +6,9 @@
 // expose, comes from the local Node. Dashboards come from Prometheus, and the console applies the
 // ACLs to their labels.
 //
+// Tenants control the size of many Kafka responses, so the connections charge and limit each
+// response before it is decoded; see meteredConn.
+//
 // console.go defines the routes, and each page has a template in pages/. Links must be relative;
 // see rootURL.
 //

@@ -1,8 +1,10 @@
 package console
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"net/http"
 	"slices"
 	"strconv"
@@ -15,6 +17,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/internal/reqmem"
 	"github.com/troupe-mq/troupe/actors/monitoring/diagnosis"
 	"github.com/troupe-mq/troupe/actors/monitoring/lagtrend"
+	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
@@ -28,9 +31,10 @@ type groupsView struct {
 // group is a described group with its lag.
 type group struct {
 	adminclient.Group
-	Lag        int64 // total offset lag, or -1 if unknown
-	Partitions []adminclient.PartitionLag
-	Trend      lagtrend.Series // history of Lag
+	MemberCount int
+	Lag         int64 // total offset lag, or -1 if unknown
+	Partitions  []adminclient.PartitionLag
+	Trend       lagtrend.Series // history of Lag
 }
 
 // newGroup returns a group with unknown lag. The listing provides its state and type if it cannot
@@ -54,25 +58,81 @@ func descriptions(all []*group) []*adminclient.Group {
 	return described
 }
 
-// loadGroups fills in the state, members and committed offsets of the groups, and returns the first
-// failure to fetch offsets.
+// loadGroups fills in the state, members and committed offsets of the groups. It returns an error if
+// any offsets cannot be fetched, or if the groups exceed the memory limit.
 func loadGroups(ctx context.Context, client *userClient, all ...*group) error {
-	if err := reserveForPage(ctx, reportBytes); err != nil {
-		for _, g := range all {
-			g.Err = err
-		}
-		return err
-	}
-
 	described := descriptions(all)
 	client.DescribeAnyGroups(ctx, described...)
+	err := client.LoadCommitted(ctx, described...)
+
 	for _, g := range all {
+		g.MemberCount = len(g.Members)
 		if errors.Is(g.Err, adminclient.ErrGroupNotFound) {
 			g.Err = errNoGroup
 		}
+		if isTooLarge(g.Err) || isTooLarge(g.CommittedErr) {
+			err = adminclient.ErrTooLarge
+		}
 	}
+	return err
+}
 
-	return client.LoadCommitted(ctx, described...)
+// summarizeGroups loads the groups in batches, calls measure for each batch, and then discards its
+// members and partitions. It returns the first error, and the number of groups that it omitted
+// because ctx was done.
+//
+// A batch that exceeds the memory limit is repeated one group at a time, so that an oversized group
+// does not affect the others. measure can therefore receive a group twice.
+func summarizeGroups(
+	ctx context.Context, client *userClient, all []*group, measure func([]*group) error,
+) (omitted int, first error) {
+	batches := slices.Collect(slices.Chunk(all, rowsPerPage))
+	omitted = len(all)
+
+	for len(batches) > 0 {
+		if err := ctx.Err(); err != nil {
+			for _, g := range all[len(all)-omitted:] {
+				g.Err = err
+			}
+			return omitted, cmp.Or(first, err)
+		}
+
+		batch := batches[0]
+		batches = batches[1:]
+		err := summarizeBatch(ctx, client, batch, measure)
+
+		if isTooLarge(err) && len(batch) > 1 {
+			batches = append(slices.Collect(slices.Chunk(batch, 1)), batches...)
+			continue
+		}
+		if isTooLarge(err) {
+			err = fmt.Errorf("group %q: %s", protocol.SanitizeLabel(batch[0].Name), tooLargeText)
+		}
+		omitted -= len(batch)
+		first = cmp.Or(first, err)
+	}
+	return 0, first
+}
+
+func summarizeBatch(ctx context.Context, client *userClient, batch []*group, measure func([]*group) error) error {
+	defer client.responses.releaseTo(client.responses.usedBytes())
+	defer func() {
+		for _, g := range batch {
+			g.discardDetails()
+		}
+	}()
+
+	err := loadGroups(ctx, client, batch...)
+	if isTooLarge(err) && len(batch) > 1 {
+		return err
+	}
+	return cmp.Or(err, measure(batch))
+}
+
+// discardDetails retains only the fields that a list of groups displays.
+func (g *group) discardDetails() {
+	g.Group = adminclient.Group{Name: g.Name, State: g.State, Type: g.Type, Coordinator: g.Coordinator, Err: g.Err}
+	g.Partitions = nil
 }
 
 func (c *Console) groupsPage(ctx context.Context, r *http.Request) (*pageData, error) {
@@ -90,27 +150,42 @@ func (c *Console) groupsPage(ctx context.Context, r *http.Request) (*pageData, e
 		return nil, err
 	}
 
-	var all []*group
-	for _, g := range listed.Sorted() {
-		if strings.Contains(strings.ToLower(g.Group), strings.ToLower(view.Find)) {
-			all = append(all, newGroup(g))
-		}
+	find := strings.ToLower(view.Find)
+	matching := slices.DeleteFunc(listed.Sorted(), func(g kadm.ListedGroup) bool {
+		return !strings.Contains(strings.ToLower(g.Group), find)
+	})
+	view.pager, matching = paginate(r, matching)
+	for _, g := range matching {
+		view.Rows = append(view.Rows, newGroup(g))
 	}
 
-	view.pager, view.Rows = paginate(r, all)
-	page.addWarning("cannot load consumer lag for some groups", c.loadOffsetLag(ctx, client, view.Rows...))
-	c.loadLagHistory(ctx, view.Rows)
+	// The searches of all batches share one time limit, so that they cannot displace later batches.
+	searchCtx, cancel := context.WithTimeout(ctx, clientRetryTimeout)
+	defer cancel()
+
+	_, err = summarizeGroups(ctx, client, view.Rows, func(batch []*group) error {
+		err := loadBounds(ctx, client, batch)
+		c.sumOffsetLag(searchCtx, client, batch)
+		c.loadLagHistory(ctx, batch)
+		return err
+	})
+	page.addWarning("cannot load consumer lag for some groups", err)
 	return page, nil
 }
 
-// loadPartitions calls loadGroups and fills in the partitions of the groups.
+// loadPartitions calls loadGroups and loadBounds.
 func loadPartitions(ctx context.Context, client *userClient, all ...*group) error {
 	groupsErr := loadGroups(ctx, client, all...)
+	return errors.Join(groupsErr, loadBounds(ctx, client, all))
+}
+
+// loadBounds fills in the partitions of loaded groups, with their log start and end offsets.
+func loadBounds(ctx context.Context, client *userClient, all []*group) error {
 	bounds, err := client.ListAvailableBounds(ctx, adminclient.Topics(descriptions(all)...)...)
 	for _, g := range all {
 		g.Partitions = g.Lags(bounds.Lookup)
 	}
-	return errors.Join(groupsErr, ignorePartialFailure(err, min(len(bounds.Starts), len(bounds.Ends))))
+	return ignorePartialFailure(err, min(len(bounds.Starts), len(bounds.Ends)))
 }
 
 // loadOffsetLag calls loadPartitions and sumOffsetLag.

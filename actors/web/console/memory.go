@@ -10,7 +10,7 @@ import (
 const (
 	// viewBytes covers the metadata and the rendering of a page that limitViews wraps.
 	viewBytes = 1 << 20
-	// reportBytes covers the responses from which a page of groups, traces or metrics is built.
+	// reportBytes covers the responses from which a page of traces or metrics is built.
 	reportBytes = 4 << 20
 	// conversionBytes covers one key or value that is converted with a schema or parsed as JSON.
 	conversionBytes = 16 << 20

@@ -90,9 +90,10 @@ func listInto(ctx context.Context, to *kadm.ListedOffsets, list listOffsetsFunc,
 	}
 }
 
-// ignorePartialFailure discards per-broker errors if the request returned any results.
+// ignorePartialFailure discards per-broker errors if the request returned any results. It
+// retains an exceeded memory limit, which the cluster status does not explain.
 func ignorePartialFailure(err error, results int) error {
-	if results > 0 && errors.As(err, new(*kadm.ShardErrors)) {
+	if results > 0 && errors.As(err, new(*kadm.ShardErrors)) && !isTooLarge(err) {
 		return nil
 	}
 	return err

@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/troupe-mq/troupe/actors/client/adminclient"
 	"github.com/troupe-mq/troupe/actors/internal/reqmem"
 )
 
@@ -142,7 +143,7 @@ func httpStatusOf(err error) int {
 	switch {
 	case errors.As(err, &httpErr):
 		return httpErr.status
-	case errors.Is(err, reqmem.ErrExhausted):
+	case adminclient.HasCause(err, reqmem.ErrExhausted):
 		return http.StatusServiceUnavailable
 	case slices.ContainsFunc(authorizationErrors, func(e error) bool { return errors.Is(err, e) }):
 		return http.StatusForbidden
@@ -211,6 +212,13 @@ func (c *Console) renderPage(w http.ResponseWriter, r *http.Request, status int,
 
 // formatError returns the text to display for err.
 func formatError(err error) string {
+	switch {
+	case isTooLarge(err):
+		return tooLargeText
+	case adminclient.HasCause(err, reqmem.ErrExhausted):
+		return reqmem.ErrExhausted.Error()
+	}
+
 	if ids := silentNodes(err); ids != nil {
 		return formatNodes(ids) + " did not respond"
 	}

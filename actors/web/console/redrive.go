@@ -268,8 +268,8 @@ func (c *Console) startOrStopRedriveJob(ctx context.Context, r *http.Request) (s
 		return "", err
 	}
 
-	// The job needs its own client, because the session's client closes when idle.
-	client, err := kgo.NewClient(user.Raw.Opts()...)
+	// The job needs its own client, because it outlives the request.
+	client, err := user.newSeparateClient()
 	if err != nil {
 		return "", err
 	}

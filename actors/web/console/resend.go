@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -120,8 +119,7 @@ func produceLargeRecord(ctx context.Context, user *userClient, record *kgo.Recor
 	}
 	defer release()
 
-	options := append(slices.Clone(user.Raw.Opts()), kgo.ProducerBatchMaxBytes(maxResendBatchBytes))
-	producer, err := kgo.NewClient(options...)
+	producer, err := user.newSeparateClient(kgo.ProducerBatchMaxBytes(maxResendBatchBytes))
 	if err != nil {
 		return err
 	}

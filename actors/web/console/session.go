@@ -47,6 +47,9 @@ func (l *SASLListener) AcceptsPasswords() bool {
 // userClient is a Kafka client that acts on behalf of a console user.
 type userClient struct {
 	adminclient.Client
+	config    clientConfig
+	responses *responseBudget
+
 	owner     string // see ownerOf
 	principal authz.Principal
 
@@ -57,8 +60,22 @@ type userClient struct {
 func ownerOf(caller httpauth.Caller) string { return fmt.Sprint(caller.IsAdmin, caller.Principal) }
 
 // newUserClient returns a client without coordinator retries, which would delay the rest of a page.
-func newUserClient(k *kgo.Client) *userClient {
-	return &userClient{Client: adminclient.Client{Client: kadm.NewClient(k), Raw: k}}
+func newUserClient(k *kafkaClient, responses *responseBudget) *userClient {
+	return &userClient{
+		Client:    adminclient.Client{Client: kadm.NewClient(k.Client), Raw: k.Client, Reserve: responses.reserve},
+		config:    k.config,
+		responses: responses,
+	}
+}
+
+// newSeparateClient returns another client with the user's credentials, which can outlive the
+// request. The caller must close it.
+func (c *userClient) newSeparateClient(options ...kgo.Opt) (*kgo.Client, error) {
+	separate, err := newKafkaClient(c.config.with(options...), c.responses.limit)
+	if err != nil {
+		return nil, err
+	}
+	return separate.Client, nil
 }
 
 // fetchAllTopicMetadata returns all topics that the user may describe, sorted by name. It queries
@@ -93,16 +110,18 @@ func (c *userClient) refreshMetadata(ctx context.Context, topics ...string) erro
 	return err
 }
 
-// session caches a user's Kafka client.
+// session caches a user's Kafka clients between requests.
 type session struct {
-	client    *kgo.Client
+	idle      []*kafkaClient
 	idleTimer *time.Timer // closes the session after sessionIdleTimeout
 	lastUse   uint64      // value of Console.uses
 }
 
 func (s *session) close() {
 	s.idleTimer.Stop()
-	s.client.Close()
+	for _, client := range s.idle {
+		client.Close()
+	}
 }
 
 // sessionKey identifies a session. It is zero for the anonymous session.
@@ -114,9 +133,10 @@ type sessionKey struct {
 
 // Limits on cached sessions. An eviction costs the user only a new Kafka login.
 const (
-	maxSessions             = 100
-	maxSessionsPerPrincipal = 2 // for the old and the new password during a rotation
-	sessionIdleTimeout      = 10 * time.Minute
+	maxSessions              = 100
+	maxSessionsPerPrincipal  = 2 // for the old and the new password during a rotation
+	maxIdleClientsPerSession = 4 // for concurrent requests
+	sessionIdleTimeout       = 10 * time.Minute
 )
 
 // authenticate returns the request's caller, or an error that is safe to display.
@@ -212,13 +232,21 @@ func (c *Console) clientForRequest(r *http.Request) (*userClient, error) {
 		return nil, err
 	}
 
-	client, err := c.clientForCaller(caller, r)
-	if err == nil {
-		client.owner = ownerOf(caller)
-		client.principal = caller.Principal
-		client.topicDefault = c.options.TopicDefault
+	key, candidates, err := c.sessionOf(caller, r)
+	if err != nil {
+		return nil, err
 	}
-	return client, err
+	lease := r.Context().Value(leaseKey{}).(*clientLease)
+	leased, err := c.leaseClient(r.Context(), lease, key, candidates)
+	if err != nil {
+		return nil, err
+	}
+
+	client := newUserClient(leased, lease.budget)
+	client.owner = ownerOf(caller)
+	client.principal = caller.Principal
+	client.topicDefault = c.options.TopicDefault
+	return client, nil
 }
 
 // checkHostACLs denies a caller who could gain permissions from host-specific ACLs. Brokers see the
@@ -278,7 +306,9 @@ var errLoginRequired = httpError{
 	text:   "authentication required: log in with a Kafka user name and password",
 }
 
-func (c *Console) clientForCaller(caller httpauth.Caller, r *http.Request) (*userClient, error) {
+// sessionOf returns the key of the caller's session, and the configurations with which a new client
+// can try to log in.
+func (c *Console) sessionOf(caller httpauth.Caller, r *http.Request) (sessionKey, []clientConfig, error) {
 	options := []kgo.Opt{
 		kgo.ClientID("troupe-console/" + c.options.Version), kgo.MetadataMinAge(time.Second),
 		kgo.RetryTimeout(clientRetryTimeout), kgo.RequestRetries(3),
@@ -288,37 +318,35 @@ func (c *Console) clientForCaller(caller httpauth.Caller, r *http.Request) (*use
 	name, password, hasPassword := r.BasicAuth()
 	if !hasPassword || caller.IsAdmin {
 		if len(c.options.Brokers) == 0 {
-			return nil, errLoginRequired
+			return sessionKey{}, nil, errLoginRequired
 		}
-		options = append(options,
-			kgo.SeedBrokers(c.options.Brokers...), kgo.Dialer(c.avoidFailedNodes(c.dialPlaintext)))
-		return c.getOrCreateSession(r.Context(), sessionKey{}, [][]kgo.Opt{options})
+		anonymous := clientConfig{options: options, dial: c.avoidFailedNodes(c.dialPlaintext)}
+		return sessionKey{}, []clientConfig{anonymous.with(kgo.SeedBrokers(c.options.Brokers...))}, nil
 	}
 
-	if c.options.SASLListener == nil {
-		return nil, httpError{
+	listener := c.options.SASLListener
+	if listener == nil {
+		return sessionKey{}, nil, httpError{
 			status: http.StatusForbidden,
 			text:   "cannot log in: this node has no SASL listener for password authentication (SASL_SSL)",
 		}
 	}
 
 	// A password can be valid for only some of the enabled mechanisms, so each is a candidate.
-	var candidates [][]kgo.Opt
-	for _, mechanismName := range c.options.SASLListener.Mechanisms(name) {
-		if candidate := newSASLMechanism(mechanismName, name, password); candidate != nil {
-			// Clipping prevents the candidates from sharing a backing array.
-			candidates = append(candidates, append(slices.Clip(options),
-				kgo.SeedBrokers(c.options.SASLListener.Brokers...), kgo.SASL(candidate),
-				kgo.Dialer(c.avoidFailedNodes(c.options.SASLListener.Dial))))
+	config := clientConfig{options: options, dial: c.avoidFailedNodes(listener.Dial)}
+	var candidates []clientConfig
+	for _, mechanismName := range listener.Mechanisms(name) {
+		if mechanism := newSASLMechanism(mechanismName, name, password); mechanism != nil {
+			candidates = append(candidates, config.with(kgo.SeedBrokers(listener.Brokers...), kgo.SASL(mechanism)))
 		}
 	}
 
-	version := c.options.SASLListener.CredentialsVersion(name)
+	version := listener.CredentialsVersion(name)
 	key := sessionKey{
 		principal:   caller.Principal,
 		credentials: [sha256.Size]byte(c.computeHMAC("visitor", name, password, version)),
 	}
-	return c.getOrCreateSession(r.Context(), key, candidates)
+	return key, candidates, nil
 }
 
 func (c *Console) dialPlaintext(ctx context.Context, network, address string) (net.Conn, error) {
@@ -337,20 +365,15 @@ func newSASLMechanism(mechanismName, user, password string) sasl.Mechanism {
 	return nil
 }
 
-// getOrCreateSession returns the cached client for key, or creates it with the first candidate
-// options that authenticate.
-func (c *Console) getOrCreateSession(ctx context.Context, key sessionKey, candidates [][]kgo.Opt) (*userClient, error) {
-	if v, err := c.loadOrStoreSession(key, nil); v != nil || err != nil {
-		return v, err
-	}
-
+// logIn returns a new client with the first candidate configuration that authenticates.
+func (c *Console) logIn(ctx context.Context, key sessionKey, candidates []clientConfig) (*kafkaClient, error) {
 	err := error(httpError{
 		status: http.StatusForbidden,
 		text:   "cannot log in: the SASL listener enables neither SCRAM nor PLAIN",
 	})
 	for _, candidate := range candidates {
-		var client *kgo.Client
-		client, err = kgo.NewClient(candidate...)
+		var client *kafkaClient
+		client, err = newKafkaClient(candidate, c.options.PageMemoryBytes)
 		if err != nil {
 			return nil, err
 		}
@@ -360,7 +383,7 @@ func (c *Console) getOrCreateSession(ctx context.Context, key sessionKey, candid
 			err = client.Ping(ctx)
 		}
 		if err == nil {
-			return c.loadOrStoreSession(key, client)
+			return client, nil
 		}
 
 		client.Close()
@@ -372,42 +395,62 @@ func (c *Console) getOrCreateSession(ctx context.Context, key sessionKey, candid
 	return nil, err
 }
 
-// loadOrStoreSession returns the cached client for key. If the key has no session, it stores
-// client, or returns nil if client is nil. It closes a client that it does not store.
-func (c *Console) loadOrStoreSession(key sessionKey, client *kgo.Client) (*userClient, error) {
-	unused := client
+// takeIdleClient removes the most recently used client from the session of key. It returns nil if
+// the session has no idle client.
+func (c *Console) takeIdleClient(key sessionKey) (*kafkaClient, error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	if c.closed {
+		return nil, errors.New("this node is stopping")
+	}
+	s := c.sessions[key]
+	if s == nil || len(s.idle) == 0 {
+		return nil, nil
+	}
+
+	last := len(s.idle) - 1
+	client := s.idle[last]
+	s.idle = slices.Delete(s.idle, last, last+1)
+	return client, nil
+}
+
+// addIdleClient adds client to the session of key, which it creates if necessary. It closes a client
+// that it does not retain.
+func (c *Console) addIdleClient(key sessionKey, client *kafkaClient) {
+	var unused []*kafkaClient
 	defer func() { // runs without the lock, because Close can wait for a broker
-		if unused != nil {
-			unused.Close()
+		for _, client := range unused {
+			client.Close()
 		}
 	}()
 
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
-	cached := c.sessions[key]
-	switch {
-	case c.closed:
-		return nil, errors.New("this node is stopping")
-	case cached == nil && client == nil:
-		return nil, nil
-	case cached == nil:
+	s := c.sessions[key]
+	if c.closed || s != nil && len(s.idle) == maxIdleClientsPerSession {
+		unused = []*kafkaClient{client}
+		return
+	}
+
+	if s == nil {
 		unused = c.evictSessionLocked(key.principal)
-		cached = &session{client: client}
-		cached.idleTimer = time.AfterFunc(sessionIdleTimeout,
-			panics.Guard("console", c.logPanic, func() { c.expireSession(key, cached) }))
-		c.sessions[key] = cached
+		s = &session{}
+		s.idleTimer = time.AfterFunc(sessionIdleTimeout,
+			panics.Guard("console", c.logPanic, func() { c.expireSession(key, s) }))
+		c.sessions[key] = s
 	}
 
 	c.uses++
-	cached.lastUse = c.uses
-	cached.idleTimer.Reset(sessionIdleTimeout)
-	return newUserClient(cached.client), nil
+	s.idle = append(s.idle, client)
+	s.lastUse = c.uses
+	s.idleTimer.Reset(sessionIdleTimeout)
 }
 
 // evictSessionLocked removes the least recently used session of p or of the node, if a new session
-// of p would exceed the respective limit. It returns the client to close, or nil.
-func (c *Console) evictSessionLocked(p authz.Principal) *kgo.Client {
+// of p would exceed the respective limit. It returns the clients to close.
+func (c *Console) evictSessionLocked(p authz.Principal) []*kafkaClient {
 	candidates := slices.Collect(maps.Keys(c.sessions))
 	own := slices.DeleteFunc(slices.Clone(candidates), func(k sessionKey) bool { return k.principal != p })
 	if len(own) >= maxSessionsPerPrincipal {
@@ -422,7 +465,7 @@ func (c *Console) evictSessionLocked(p authz.Principal) *kgo.Client {
 	victim := c.sessions[key]
 	victim.idleTimer.Stop()
 	delete(c.sessions, key)
-	return victim.client
+	return victim.idle
 }
 
 func (c *Console) expireSession(key sessionKey, v *session) {

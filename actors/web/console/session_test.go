@@ -10,8 +10,6 @@ import (
 	"strconv"
 	"testing"
 
-	"github.com/twmb/franz-go/pkg/kgo"
-
 	"github.com/troupe-mq/troupe/actors/security/audit"
 	"github.com/troupe-mq/troupe/actors/security/authz"
 	"github.com/troupe-mq/troupe/actors/web/httpauth"
@@ -49,18 +47,20 @@ func TestAuditSkipsHiddenPageSections(t *testing.T) {
 func TestSessionsAreEvictedByPrincipal(t *testing.T) {
 	c := New(Options{})
 	defer c.Close()
-	use := func(user string, password byte) *kgo.Client {
-		client, err := kgo.NewClient()
-		if err != nil {
-			t.Fatal(err)
+	use := func(user string, password byte) *kafkaClient {
+		key := sessionKey{principal: authz.Principal{Name: user}, credentials: [32]byte{password}}
+		client, err := c.takeIdleClient(key)
+		if client == nil && err == nil {
+			client, err = newKafkaClient(clientConfig{}, minPageMemoryBytes)
 		}
-		stored, err := c.loadOrStoreSession(sessionKey{authz.Principal{Name: user}, [32]byte{password}}, client)
 		if err != nil {
 			t.Fatalf("session of %s: %v", user, err)
 		}
-		return stored.Raw
+
+		c.addIdleClient(key, client)
+		return client
 	}
-	isOpen := func(client *kgo.Client) bool { return client.Context().Err() == nil }
+	isOpen := func(client *kafkaClient) bool { return client.Context().Err() == nil }
 	active, idle := use("active", 0), use("idle", 0)
 	for spelling := range byte(maxSessions) {
 		use("guest", spelling)
@@ -78,5 +78,23 @@ func TestSessionsAreEvictedByPrincipal(t *testing.T) {
 	if len(c.sessions) != maxSessions || !isOpen(active) || isOpen(idle) {
 		t.Errorf("%d sessions; the active one is open: %t, the idle one: %t",
 			len(c.sessions), isOpen(active), isOpen(idle))
+	}
+}
+
+func TestSessionClosesSurplusClients(t *testing.T) {
+	c := New(Options{})
+	defer c.Close()
+
+	for i := range maxIdleClientsPerSession + 1 {
+		client, err := newKafkaClient(clientConfig{}, minPageMemoryBytes)
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		c.addIdleClient(sessionKey{}, client)
+
+		if got, want := client.Context().Err() == nil, i < maxIdleClientsPerSession; got != want {
+			t.Errorf("client %d is open: got %t, want %t", i, got, want)
+		}
 	}
 }

@@ -28,7 +28,7 @@ type topicView struct {
 	pager
 
 	Groups            []*group
-	GroupsNotSearched int // groups beyond maxGroupsSearched
+	GroupsNotSearched int // groups beyond maxGroupsSearched or the time limit
 }
 
 type partitionRow struct {

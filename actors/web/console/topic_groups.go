@@ -3,7 +3,10 @@ package console
 import (
 	"cmp"
 	"context"
+	"maps"
 	"slices"
+
+	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/troupe-mq/troupe/actors/client/adminclient"
 )
@@ -14,7 +17,8 @@ const maxGroupsSearched = 500
 // loadTopicGroups finds the groups that have committed offsets or assignments in the topic. Their Lag
 // covers only this topic.
 func (c *Console) loadTopicGroups(ctx context.Context, client *userClient, v *topicView, logs *logOffsets) error {
-	ctx, cancel := context.WithTimeout(ctx, clientRetryTimeout)
+	timeout := c.options.PageTimeout / 3 // the rest of the page must not wait long for unrelated groups
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 
 	listed, err := client.ListGroups(ctx)
@@ -22,20 +26,34 @@ func (c *Console) loadTopicGroups(ctx context.Context, client *userClient, v *to
 	for _, g := range listed.Sorted()[:min(len(listed), maxGroupsSearched)] {
 		all = append(all, newGroup(g))
 	}
-	v.GroupsNotSearched = len(listed) - len(all)
 
-	err = cmp.Or(err, loadGroups(ctx, client, all...))
+	// Searches only refine the lag, so they must leave time for the later batches.
+	searchCtx, cancelSearches := context.WithTimeout(ctx, timeout/2)
+	defer cancelSearches()
+
 	bounds := adminclient.Bounds{Starts: logs.starts, Ends: logs.ends}
-	inOtherTopic := func(p adminclient.PartitionLag) bool { return p.Topic != v.Name }
-	for _, g := range all {
-		g.Partitions = slices.DeleteFunc(g.Lags(bounds.Lookup), inOtherTopic)
-		if g.CommittedErr == nil && len(g.Partitions) > 0 {
-			v.Groups = append(v.Groups, g)
+	usesTopic := map[*group]bool{}
+	omitted, loadErr := summarizeGroups(ctx, client, all, func(batch []*group) error {
+		for _, g := range batch {
+			g.retainTopic(v.Name)
+			g.Partitions = g.Lags(bounds.Lookup)
+			usesTopic[g] = g.CommittedErr == nil && len(g.Partitions) > 0
 		}
-	}
+		c.sumOffsetLag(searchCtx, client, batch)
+		return nil
+	})
 
-	c.sumOffsetLag(ctx, client, v.Groups)
-	return err
+	v.GroupsNotSearched = len(listed) - len(all) + omitted
+	v.Groups = slices.DeleteFunc(all, func(g *group) bool { return !usesTopic[g] })
+	return cmp.Or(err, loadErr)
+}
+
+// retainTopic removes the group's offsets and assignments in all other topics.
+func (g *group) retainTopic(topic string) {
+	maps.DeleteFunc(g.Committed, func(name string, _ map[int32]kadm.OffsetResponse) bool { return name != topic })
+	for _, m := range g.Members {
+		maps.DeleteFunc(m.Assigned, func(name string, _ map[int32]struct{}) bool { return name != topic })
+	}
 }
 
 // topicsOf returns the distinct topics of a sorted partition list.
