@@ -1,12 +1,7 @@
 package telemetry
 
 import (
-	"maps"
-	"slices"
 	"strconv"
-
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/troupe-mq/troupe/actors/node"
 )
@@ -46,29 +41,5 @@ func readProblems(r *scrapeData, p *pointSet) {
 			nodeID = strconv.Itoa(int(c.Node))
 		}
 		p.addValue(float64(c.Count), string(c.Kind), nodeID, string(c.Severity), strconv.FormatBool(a.Quorum))
-	}
-}
-
-// serverFaults are the error codes of valid, correctly routed requests that the cluster could not
-// serve.
-var serverFaults = []int16{
-	kerr.UnknownServerError.Code, kerr.KafkaStorageError.Code, kerr.RequestTimedOut.Code, kerr.NetworkException.Code,
-	kerr.LeaderNotAvailable.Code, kerr.BrokerNotAvailable.Code, kerr.ReplicaNotAvailable.Code,
-	kerr.CoordinatorNotAvailable.Code, kerr.NotEnoughReplicas.Code, kerr.NotEnoughReplicasAfterAppend.Code,
-}
-
-// readRequestFailures also emits zeros, so that rate() includes the first failures of an API.
-func readRequestFailures(r *scrapeData, p *pointSet) {
-	failures := make(map[int16]float64)
-	for _, a := range r.Server.Requests {
-		n := 0.0
-		if slices.Contains(serverFaults, a.Code) {
-			n = float64(a.Latency.Count)
-		}
-		failures[a.Key] += n
-	}
-
-	for _, key := range slices.Sorted(maps.Keys(failures)) {
-		p.addValue(failures[key], kmsg.NameForKey(key))
 	}
 }

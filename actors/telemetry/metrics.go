@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/troupe-mq/troupe/actors/kafka/server"
 	"github.com/troupe-mq/troupe/actors/monitoring/latency"
 	"github.com/troupe-mq/troupe/actors/node"
 	"github.com/troupe-mq/troupe/actors/replica"
@@ -61,15 +62,22 @@ func underReplicated(r *scrapeData, p *pointSet) {
 
 var requestFamilies = []metricFamily{
 	{"troupe.requests", counter, "{request}", []string{"api", "error"},
-		"Total number of completed Kafka requests, by API and the first error code in the response.",
+		"Total number of completed Kafka requests, by API and the first error code in the response. A series " +
+			"appears with its first request, which rate() therefore misses.",
 		func(r *scrapeData, p *pointSet) {
 			for _, a := range r.Server.Requests {
 				p.addValue(float64(a.Latency.Count), kmsg.NameForKey(a.Key), errorName(a.Code))
 			}
 		}},
+	{"troupe.api.requests", counter, "{request}", []string{"api"},
+		"Total number of completed Kafka requests, by API. Every series starts at zero.",
+		countRequestsByAPI(func(server.RequestStats) bool { return true })},
+	{"troupe.request.errors", counter, "{request}", []string{"error"},
+		"Total number of Kafka requests with an error, by the first error code in the response. Every series " +
+			"starts at zero.", countRequestsByError},
 	{"troupe.request.failures", counter, "{request}", []string{"api"},
 		"Total number of Kafka requests that failed because of a server fault, by API. Excludes client " +
-			"errors, redirects and normal protocol steps.", readRequestFailures},
+			"errors, redirects and normal protocol steps.", countRequestsByAPI(isServerFault)},
 	{"troupe.request.duration", histogram, "s", []string{"api", "error"},
 		"Time from reading a Kafka request to writing its response, in seconds, by API " +
 			"and error code. Includes intentional waits in Fetch and JoinGroup. Traced requests are exemplars.",

@@ -25,11 +25,10 @@ groups:
           (max by (cluster_id, group, topic, partition) (last_over_time(troupe_group_lag_records[1m])))
       - record: troupe:group_members:max
         expr: max by (cluster_id, group) (last_over_time(troupe_group_members[1m]))
-      # rate() misses the first requests with a new error code, so the ratio could exceed 1.
       - record: troupe:request_errors:ratio3m
         expr: >-
-          clamp_max(sum by (cluster_id, api) (rate(troupe_request_failures_total[3m]))
-          / sum by (cluster_id, api) (rate(troupe_requests_total[3m])), 1)
+          sum by (cluster_id, api) (rate(troupe_request_failures_total[3m]))
+          / sum by (cluster_id, api) (rate(troupe_api_requests_total[3m]))
       # An isolated node considers all other nodes down, so its view counts only if no node has a quorum.
       - record: troupe:cluster_problems:max
         expr: >-

@@ -490,16 +490,12 @@ tests:
   # Only server faults count as errors.
   - interval: 15s
     input_series:
-      - series: troupe_requests_total{cluster_id="bad", instance="1", api="Produce", error="NONE"}
-        values: 0+90x60
-      - series: troupe_requests_total{cluster_id="bad", instance="1", api="Produce", error="KAFKA_STORAGE_ERROR"}
-        values: 0+10x60
+      - series: troupe_api_requests_total{cluster_id="bad", instance="1", api="Produce"}
+        values: 0+100x60
       - series: troupe_request_failures_total{cluster_id="bad", instance="1", api="Produce"}
         values: 0+10x60
-      - series: troupe_requests_total{cluster_id="ok", instance="1", api="JoinGroup", error="NONE"}
-        values: 0+50x60
-      - series: troupe_requests_total{cluster_id="ok", instance="1", api="JoinGroup", error="MEMBER_ID_REQUIRED"}
-        values: 0+50x60
+      - series: troupe_api_requests_total{cluster_id="ok", instance="1", api="JoinGroup"}
+        values: 0+100x60
       - series: troupe_request_failures_total{cluster_id="ok", instance="1", api="JoinGroup"}
         values: 0+1x60
     alert_rule_test:
@@ -536,7 +532,7 @@ tests:
         values: 0 0 1 0x27
       - series: troupe_peer_up{cluster_id="bad", instance="1", peer="3"}
         values: 0x30
-      - series: troupe_requests_total{cluster_id="bad", api="Produce"}
+      - series: troupe_api_requests_total{cluster_id="bad", api="Produce"}
         values: 0+60x30
       - series: troupe_request_failures_total{cluster_id="bad", api="Produce"}
         values: 0+30x30
@@ -565,7 +561,7 @@ tests:
         values: 1x30
       - series: troupe_peer_up{cluster_id="bad", instance="1", peer="3"}
         values: 0x30
-      - series: troupe_requests_total{cluster_id="bad", api="Produce"}
+      - series: troupe_api_requests_total{cluster_id="bad", api="Produce"}
         values: 0+60x30
       - series: troupe_request_failures_total{cluster_id="bad", api="Produce"}
         values: 0+30x30
@@ -583,7 +579,7 @@ tests:
         values: 1x70
       - series: troupe_cluster_problems{cluster_id="bad", kind="disk-low", node="3", severity="critical"}
         values: 1x30
-      - series: troupe_requests_total{cluster_id="bad", api="Produce"}
+      - series: troupe_api_requests_total{cluster_id="bad", api="Produce"}
         values: 0+60x30
       - series: troupe_request_failures_total{cluster_id="bad", api="Produce"}
         values: 0+30x30

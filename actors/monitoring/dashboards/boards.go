@@ -40,7 +40,7 @@ var clusterBoard = Board{
 				quantileBy("", 99, `troupe_request_duration_seconds_bucket{api="Produce"}`)).withExemplars(),
 			newPanel("Requests by error", "reqps", "Server faults exclude client errors and routine retries.",
 				rateBy("", `troupe_request_failures_total`).named("server faults"),
-				rateBy("error", `troupe_requests_total{error!="NONE"}`).positive()),
+				rateBy("error", `troupe_request_errors_total`).positive()),
 		),
 		newSection("What runs out first?",
 			newPanel("Consumer lag", "s", "Age of the oldest record that each group has not committed.",
@@ -76,7 +76,7 @@ var nodeBoard = Board{
 	Sections: []Section{
 		newSection("Requests",
 			newPanel("Requests", "reqps", "Completed Kafka requests by API.",
-				rateBy("api", `troupe_requests_total{node_id=~"$node"}`)),
+				rateBy("api", `troupe_api_requests_total{node_id=~"$node"}`).positive()),
 			newPanel("Latency by API", "s", "Includes the intentional waits of Fetch and JoinGroup.",
 				quantileBy("api", 99, `troupe_request_duration_seconds_bucket{node_id=~"$node"}`)),
 			newPanel("Mean produce latency by stage", "s", "Time in each stage. The request stage is the total.",
@@ -164,7 +164,9 @@ var groupsBoard = Board{
 			newPanel("Members", "short", "Members of each group.",
 				sumBy("group", `troupe_group_members{group=~"$group"}`)),
 			newPanel("Group requests", "reqps", "Requests of all groups. Frequent JoinGroup requests indicate rebalances.",
-				rateBy("api", `troupe_requests_total{api=~"(Join|Sync|Leave)Group|.*Heartbeat|Offset(Commit|Fetch)"}`)),
+				rateBy("api",
+					`troupe_api_requests_total{api=~"(Join|Sync|Leave)Group|.*Heartbeat|Offset(Commit|Fetch)"}`).
+					positive()),
 		),
 		newSection("Lag measurement",
 			newPanel("Lag sample age", "s", "Time since the lag was measured. It grows while a partition is unavailable.",
