@@ -3,6 +3,7 @@
 package history
 
 import (
+	"cmp"
 	"slices"
 	"sync"
 	"time"
@@ -15,7 +16,23 @@ const (
 	Interval = 10 * time.Second
 	// Window is the time for which samples are retained.
 	Window = time.Hour
+	// MaxGroups is the number of consumer groups in a sample.
+	MaxGroups = 5
 )
+
+// GroupLag is the total offset lag of a consumer group.
+type GroupLag struct {
+	Group string `json:"Group"`
+	Lag   int64  `json:"Lag"`
+}
+
+// LargestLags returns the MaxGroups groups with the largest lag, in descending order. It reorders all.
+func LargestLags(all []GroupLag) []GroupLag {
+	slices.SortFunc(all, func(a, b GroupLag) int {
+		return cmp.Or(cmp.Compare(b.Lag, a.Lag), cmp.Compare(a.Group, b.Group))
+	})
+	return slices.Clone(all[:min(len(all), MaxGroups)])
+}
 
 // Sample describes one Interval on one node. A negative value is unknown.
 type Sample struct {
@@ -27,8 +44,8 @@ type Sample struct {
 	BytesOut int64 `json:"BytesOut"`
 	// P99 is the 99th percentile of the produce latency, in nanoseconds.
 	P99 int64 `json:"P99"`
-	// Lag is the total offset lag of the groups that the node coordinates.
-	Lag int64 `json:"Lag"`
+	// Lags holds the LargestLags of the groups that the node coordinates and has measured completely.
+	Lags []GroupLag `json:"Lags"`
 }
 
 // Reading holds a node's cumulative counters and its current consumer lag.
@@ -36,7 +53,7 @@ type Reading struct {
 	At                time.Time
 	BytesIn, BytesOut uint64
 	ProduceLatency    latency.Counts
-	Lag               int64
+	Lags              []GroupLag
 }
 
 // Query selects the contents of a Report.
@@ -88,7 +105,7 @@ func (s *Store) Record(r Reading) {
 		BytesIn:  int64(float64(r.BytesIn-previous.BytesIn) / seconds),
 		BytesOut: int64(float64(r.BytesOut-previous.BytesOut) / seconds),
 		P99:      -1,
-		Lag:      r.Lag,
+		Lags:     LargestLags(r.Lags),
 	}
 	if c := r.ProduceLatency.Since(previous.ProduceLatency); c.Count > 0 {
 		sample.P99 = c.Quantile(0.99)
@@ -101,7 +118,8 @@ func (s *Store) Record(r Reading) {
 	s.samples = append(slices.DeleteFunc(s.samples, isObsolete), sample)
 }
 
-// Read returns the selected history. The caller must not modify the slices inside an Event.
+// Read returns the selected history. The caller must not modify the slices inside a Sample or
+// an Event.
 func (s *Store) Read(q Query) (r Report) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

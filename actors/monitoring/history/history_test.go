@@ -3,6 +3,7 @@ package history
 import (
 	"encoding/json"
 	"log/slog"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -17,14 +18,34 @@ func TestSamplesCoverOneInterval(t *testing.T) {
 	h.Record(1_000_000)
 	s.Record(Reading{At: time.Unix(101, 0), BytesIn: 5000, ProduceLatency: h.Read()})
 	h.Record(7)
-	s.Record(Reading{At: time.Unix(111, 0), BytesIn: 6000, BytesOut: 20, ProduceLatency: h.Read(), Lag: 3})
-	s.Record(Reading{At: time.Unix(121, 0), BytesIn: 6000, BytesOut: 20, ProduceLatency: h.Read(), Lag: -1})
-	want := []Sample{{110_000, 100, 2, 7, 3}, {120_000, 0, 0, -1, -1}}
-	if got := s.Read(Query{Samples: true}).Samples; !slices.Equal(got, want) {
+	lags := []GroupLag{{Group: "g", Lag: 3}}
+	s.Record(Reading{At: time.Unix(111, 0), BytesIn: 6000, BytesOut: 20, ProduceLatency: h.Read(), Lags: lags})
+	s.Record(Reading{At: time.Unix(121, 0), BytesIn: 6000, BytesOut: 20, ProduceLatency: h.Read()})
+	want := []Sample{{110_000, 100, 2, 7, lags}, {120_000, 0, 0, -1, nil}}
+	if got := s.Read(Query{Samples: true}).Samples; !reflect.DeepEqual(got, want) {
 		t.Errorf("got %v, want %v", got, want)
 	}
-	if got := s.Read(Query{Samples: true, Since: 120_000}).Samples; !slices.Equal(got, want[1:]) {
+	if got := s.Read(Query{Samples: true, Since: 120_000}).Samples; !reflect.DeepEqual(got, want[1:]) {
 		t.Errorf("got %v since the second sample, want %v", got, want[1:])
+	}
+}
+
+func TestSampleRetainsOnlyLargestLags(t *testing.T) {
+	var lags []GroupLag
+	for i, name := range strings.Split("abcdefg", "") {
+		lags = append(lags, GroupLag{Group: name, Lag: int64(i)})
+	}
+
+	var s Store
+	s.Record(Reading{At: time.Unix(100, 0)})
+	s.Record(Reading{At: time.Unix(110, 0), Lags: lags})
+
+	var got string
+	for _, l := range s.Read(Query{Samples: true}).Samples[0].Lags {
+		got += l.Group
+	}
+	if want := "gfedc"; got != want {
+		t.Errorf("got groups %q, want %q", got, want)
 	}
 }
 

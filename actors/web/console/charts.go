@@ -156,9 +156,10 @@ func (a timeAxis) line(s chartSeries, vertical valueAxis, top float64) chartLine
 // sampleDelay hides the newest interval until every node has had time to record it.
 const sampleDelay = 3 * time.Second
 
-// clusterCharts returns the throughput, latency and lag charts. Each has one line per node, because
-// a total would change whenever the history of a node is missing.
-func clusterCharts(reports []history.Report, now time.Time) []chart {
+// clusterCharts returns the throughput, latency and lag charts. The first two have one line per node,
+// because a total would change whenever the history of a node is missing. The lag chart shows only
+// the groups for which isVisible returns true.
+func clusterCharts(reports []history.Report, now time.Time, isVisible func(group string) bool) []chart {
 	axis := timeAxis{times: sampleTimes(reports, now), now: now.UnixMilli(), maxGap: history.Interval.Milliseconds()}
 	byNode := func(value func(history.Sample) int64) (all []chartSeries) {
 		for _, r := range reports {
@@ -176,13 +177,51 @@ func clusterCharts(reports []history.Report, now time.Time) []chart {
 	in := byNode(func(s history.Sample) int64 { return s.BytesIn })
 	out := byNode(func(s history.Sample) int64 { return s.BytesOut })
 	p99 := byNode(func(s history.Sample) int64 { return s.P99 })
-	lag := byNode(func(s history.Sample) int64 { return s.Lag })
+	lag := lagByGroup(reports, axis.times, isVisible)
 	return []chart{
 		axis.plot("Throughput in", "requests", throughputAxis, in...),
 		axis.plot("Throughput out", "responses", throughputAxis, out...),
 		axis.plot("Produce latency", "p99", latencyAxis, p99...),
-		axis.plot("Consumer lag", "by coordinator", lagAxis, lag...),
+		axis.plot("Consumer lag", "largest groups", lagAxis, lag...),
 	}
+}
+
+// lagByGroup returns the series of the visible groups with the highest peaks. A group's series
+// continues when its coordinator moves to another node.
+func lagByGroup(reports []history.Report, times []int64, isVisible func(group string) bool) (all []chartSeries) {
+	forEachLag := func(visit func(timeIndex int, l history.GroupLag)) {
+		for _, r := range reports {
+			for _, s := range r.Samples {
+				if i, found := slices.BinarySearch(times, s.At); found {
+					for _, l := range s.Lags {
+						visit(i, l)
+					}
+				}
+			}
+		}
+	}
+
+	peaks := map[string]int64{}
+	forEachLag(func(_ int, l history.GroupLag) { peaks[l.Group] = max(peaks[l.Group], l.Lag) })
+
+	var visible []history.GroupLag
+	for group, peak := range peaks {
+		if isVisible(group) {
+			visible = append(visible, history.GroupLag{Group: group, Lag: peak})
+		}
+	}
+
+	values := map[string][]float64{}
+	for _, l := range history.LargestLags(visible) {
+		values[l.Group] = slices.Repeat([]float64{-1}, len(times))
+		all = append(all, chartSeries{label: l.Group, color: nameColor(l.Group), values: values[l.Group]})
+	}
+	forEachLag(func(i int, l history.GroupLag) {
+		if shown, ok := values[l.Group]; ok {
+			shown[i] = float64(l.Lag)
+		}
+	})
+	return all
 }
 
 // sampleTimes returns the distinct times of the samples to display, in ascending order.

@@ -2,6 +2,7 @@ package console
 
 import (
 	"context"
+	"fmt"
 	"reflect"
 	"slices"
 	"strings"
@@ -15,19 +16,72 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
+func lagOf(group string, lag int64) []history.GroupLag {
+	return []history.GroupLag{{Group: group, Lag: lag}}
+}
+
+func allGroups(string) bool { return true }
+
+func TestLagChartFollowsLargestGroupsAcrossCoordinators(t *testing.T) {
+	before := history.Sample{At: 100_000}
+	for i, name := range strings.Split("abcde", "") {
+		before.Lags = append(before.Lags, history.GroupLag{Group: name, Lag: int64(10 + i)})
+	}
+	after := history.Sample{At: 110_000, Lags: slices.Concat(lagOf("e", 7), lagOf("f", 20))}
+	reports := []history.Report{{Node: 1, Samples: []history.Sample{before}}, {Node: 2, Samples: []history.Sample{after}}}
+
+	series := lagByGroup(reports, []int64{before.At, after.At}, allGroups)
+
+	var got []string
+	for _, s := range series {
+		got = append(got, fmt.Sprint(s.label, s.values))
+	}
+	if want := []string{"f[-1 20]", "e[14 7]", "d[13 -1]", "c[12 -1]", "b[11 -1]"}; !slices.Equal(got, want) {
+		t.Errorf("got series %q, want %q", got, want)
+	}
+}
+
+// monitorAuthorizer allows only Describe, and not on the resources named "secret".
+type monitorAuthorizer struct{ authz.AllowAll }
+
+func (monitorAuthorizer) Allows(_ authz.Client, o authz.Operation, r authz.Resource) bool {
+	return o == authz.Describe && r.Name != "secret"
+}
+
+func TestLagChartHidesUnauthorizedGroups(t *testing.T) {
+	sample := history.Sample{
+		At:   time.Now().Add(-time.Minute).UnixMilli(),
+		Lags: slices.Concat(lagOf("secret", 987), lagOf("shipping", 12)),
+	}
+	c := New(Options{
+		Node: fakeNode{reports: []history.Report{{Node: 1, Samples: []history.Sample{sample}}}},
+		Gate: httpauth.New(httpauth.Options{Access: func() authz.Authorizer { return monitorAuthorizer{} }}),
+	})
+	defer c.Close()
+
+	_, page := getPage(t, c, Path)
+
+	for text, want := range map[string]bool{"shipping": true, "peak 12": true, "secret": false, "987\u00a0": false} {
+		if got := strings.Contains(page, text); got != want {
+			t.Errorf("page contains %q: got %t, want %t", text, got, want)
+		}
+	}
+}
+
 func TestClusterChartsShowNodesAndGaps(t *testing.T) {
 	now := time.Unix(120, 0)
 	reports := []history.Report{
 		{Node: 1, Samples: []history.Sample{
-			{At: 60_000, Lag: 8}, {At: 70_000, Lag: 4}, {At: 90_000}, {At: 100_000, Lag: -1},
-			{At: 110_000, BytesIn: 100, P99: 2e6, Lag: 2},
+			{At: 60_000, Lags: lagOf("shipping", 8)}, {At: 70_000, Lags: lagOf("shipping", 4)},
+			{At: 90_000, Lags: lagOf("shipping", 0)}, {At: 100_000},
+			{At: 110_000, BytesIn: 100, P99: 2e6, Lags: lagOf("shipping", 2)},
 			{At: 120_000, BytesIn: 1}, // node 3 has not recorded this interval yet
 		}},
-		{Node: 3, Samples: []history.Sample{{At: 110_000, BytesIn: 300, BytesOut: 7, P99: 5e6, Lag: 3}}},
+		{Node: 3, Samples: []history.Sample{{At: 110_000, BytesIn: 300, BytesOut: 7, P99: 5e6, Lags: lagOf("billing", 3)}}},
 	}
-	charts := clusterCharts(reports, now)
+	charts := clusterCharts(reports, now, allGroups)
 
-	for i, want := range []string{"300 B/s", "7 B/s", "5 ms", "3\u00a0offsets"} {
+	for i, want := range []string{"300 B/s", "7 B/s", "5 ms"} {
 		if got := charts[i].Lines[1]; got.Latest != want || got.Label != "node 3" || got.Style != "color2 dash0" {
 			t.Errorf("%s: got %+v, want %s for node 3 in the third color", charts[i].Title, got, want)
 		}
@@ -46,17 +100,17 @@ func TestClusterChartsShowNodesAndGaps(t *testing.T) {
 func TestClusterChartsRetainPastOfFailedNode(t *testing.T) {
 	now := time.Unix(120, 0)
 	first := history.Report{Node: 1, Samples: []history.Sample{{At: 100_000, BytesIn: 60}}}
-	second := history.Report{Node: 2, Samples: []history.Sample{{At: 100_000, BytesIn: 40, Lag: 20_000}}}
+	second := history.Report{Node: 2, Samples: []history.Sample{{At: 100_000, BytesIn: 40, Lags: lagOf("shipping", 20_000)}}}
 	var h nodeHistories
 	h.update([]history.Report{first, second}, nil, now)
-	before := clusterCharts(h.all(), now)
+	before := clusterCharts(h.all(), now, allGroups)
 
 	h.update([]history.Report{first}, []metadata.NodeID{2}, now)
-	if got := clusterCharts(h.all(), now); !reflect.DeepEqual(got, before) {
+	if got := clusterCharts(h.all(), now, allGroups); !reflect.DeepEqual(got, before) {
 		t.Errorf("after a crash: got %+v, want %+v", got, before)
 	}
 	h.update([]history.Report{first, {Node: 2}}, nil, now)
-	if got := clusterCharts(h.all(), now); !reflect.DeepEqual(got, before) {
+	if got := clusterCharts(h.all(), now, allGroups); !reflect.DeepEqual(got, before) {
 		t.Errorf("after a restart: got %+v, want %+v", got, before)
 	}
 
@@ -69,7 +123,7 @@ func TestClusterChartsRetainPastOfFailedNode(t *testing.T) {
 
 func TestHistoriesAreCopiedWithoutPageViews(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		report := history.Report{Node: 2, Samples: []history.Sample{{At: time.Now().UnixMilli(), Lag: 5}}}
+		report := history.Report{Node: 2, Samples: []history.Sample{{At: time.Now().UnixMilli(), Lags: lagOf("shipping", 5)}}}
 		c := New(Options{Node: fakeNode{reports: []history.Report{report}}})
 		defer c.Close()
 

@@ -31,7 +31,19 @@ func (c *Console) authorizeMetrics(r *http.Request) (metricAccess, error) {
 	}
 
 	allows := func(o authz.Operation, r authz.Resource) bool { return c.options.Gate.Allows(caller, o, r) }
-	return metricAccess{allows: allows, unrestricted: allows(authz.Alter, authz.ClusterResource)}, nil
+	return newMetricAccess(allows), nil
+}
+
+func newMetricAccess(allows func(authz.Operation, authz.Resource) bool) metricAccess {
+	return metricAccess{allows: allows, unrestricted: allows(authz.Alter, authz.ClusterResource)}
+}
+
+// allowsName reports whether the user may view a resource's name, which may have been sanitized.
+func (a metricAccess) allowsName(kind authz.Kind, name string) bool {
+	if a.unrestricted {
+		return true
+	}
+	return isExactName(history.Attr{Value: name}) && a.allows(authz.Describe, authz.Resource{Kind: kind, Name: name})
 }
 
 func (a metricAccess) allowsLabel(name, value string) bool {
@@ -40,8 +52,7 @@ func (a metricAccess) allowsLabel(name, value string) bool {
 	}
 
 	if kind, ok := resourceAttrs[name]; ok {
-		return isExactName(history.Attr{Value: value}) &&
-			a.allows(authz.Describe, authz.Resource{Kind: kind, Name: value})
+		return a.allowsName(kind, value)
 	}
 	return !slices.Contains(clientLabels, name) || a.allows(authz.DescribeConfigs, authz.ClusterResource)
 }

@@ -46,7 +46,9 @@ func (c *Console) loadHistory(ctx context.Context, r *http.Request, q history.Qu
 	if q.Samples {
 		now := time.Now()
 		c.histories.update(reports, missing, now)
-		v.Charts = clusterCharts(c.histories.all(), now)
+		access := newMetricAccess(allows)
+		isVisible := func(group string) bool { return access.allowsName(authz.Group, group) }
+		v.Charts = clusterCharts(c.histories.all(), now, isVisible)
 	}
 	for _, id := range missing {
 		v.Notes = append(v.Notes, fmt.Sprintf("Node %d does not report its history.", id))

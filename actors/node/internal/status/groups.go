@@ -9,6 +9,7 @@ import (
 	"github.com/troupe-mq/troupe/actors"
 	"github.com/troupe-mq/troupe/actors/component/nodectx"
 	"github.com/troupe-mq/troupe/actors/coordinator"
+	"github.com/troupe-mq/troupe/actors/monitoring/history"
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/protocol/coordination/group"
 	"github.com/troupe-mq/troupe/protocol/coordination/group/offsets"
@@ -164,24 +165,22 @@ func (o *Observer) listGroups(ctx context.Context) (all []offsets.GroupStats) {
 	return all
 }
 
-// sampleLag publishes a new sample of the locally coordinated groups and returns their total offset
-// lag. It returns -1 if a partition was not measured or any group may lack a coordinator, because a
-// partial sum would look like a recovery. Calls must not overlap.
-func (o *Observer) sampleLag(ctx context.Context, withTimeLag bool) int64 {
+// sampleLag publishes a new sample of the locally coordinated groups and returns the result of
+// publishGroups. Calls must not overlap.
+func (o *Observer) sampleLag(ctx context.Context, withTimeLag bool) []history.GroupLag {
 	led := o.Groups.LedPartitions()
 	listings := o.queryCoordinators(ctx, led, sampleStepTimeout)
-	total, complete := o.publishGroups(ctx, led, listings, withTimeLag)
-	if !complete || len(o.LeaderlessPartitions(metadata.ConsumerOffsets)) > 0 {
-		return -1
-	}
-	return total
+	return o.publishGroups(ctx, led, listings, withTimeLag)
 }
 
 // publishGroups measures the listed groups, extends their lag history and publishes the sample.
 // Coordinators in led that have no listing retain their previous sample.
+//
+// The result omits a group unless all of its partitions were measured, because a partial sum would
+// look like a recovery.
 func (o *Observer) publishGroups(
 	ctx context.Context, led []int32, listings []groupListing, withTimeLag bool,
-) (totalLag int64, complete bool) {
+) (lags []history.GroupLag) {
 	previous, _ := o.samples.groups.load(o.nodeCtx.Now())
 	omitted := limitSample(listings, previous, o.MaxLagSampleBytes)
 	positions := o.measurePositions(ctx, listings, withTimeLag)
@@ -194,7 +193,6 @@ func (o *Observer) publishGroups(
 		}
 	}
 
-	complete = len(listings) == len(led)
 	for _, l := range listings {
 		groups := make([]GroupStats, len(l.groups))
 		for i, listed := range l.groups {
@@ -205,10 +203,9 @@ func (o *Observer) publishGroups(
 				g.measured = cmp.Or(before.measured, now)
 				measured = false
 			}
-			if measured {
-				totalLag += o.recordLag(&g)
+			if measured && len(g.Lags) > 0 {
+				lags = append(lags, history.GroupLag{Group: protocol.SanitizeLabel(g.Group), Lag: o.recordLag(&g)})
 			}
-			complete = complete && measured
 			groups[i] = g
 		}
 
@@ -217,7 +214,7 @@ func (o *Observer) publishGroups(
 	}
 
 	o.samples.groups.store(next, now)
-	return totalLag, complete
+	return lags
 }
 
 // measuredPositions holds the responses of partition leaders and share coordinators for one sample.

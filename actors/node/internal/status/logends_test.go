@@ -93,19 +93,3 @@ func TestCollectLogEndsWithManyPositions(t *testing.T) {
 		}
 	}
 }
-
-// A node that coordinates no group must not report zero lag while groups have no coordinator.
-func TestSampleLagIsUnknownWithoutCoordinator(t *testing.T) {
-	for known, want := range map[bool]int64{true: 0, false: -1} {
-		leader := clusterinfo.LeaderAndISR{Known: known, Node: 2, InSync: []metadata.NodeID{2}}
-		o := newTestObserver(actors.Goroutines{}, leaderTransport(0), stubDeps{leader})
-		o.nodeCtx.SetImage(&metadata.Image{Topics: map[string]*metadata.Topic{
-			metadata.ConsumerOffsets: {Partitions: []*metadata.Partition{
-				{RaftGroup: 1000, Replicas: []metadata.Replica{{Node: 2, Role: metadata.Voter}}},
-			}},
-		}})
-		if got := o.sampleLag(t.Context(), false); got != want {
-			t.Errorf("leader %+v: got lag %d, want %d", leader, got, want)
-		}
-	}
-}

@@ -67,7 +67,7 @@ func (o *Observer) RunSampler() {
 
 	for due := o.nodeCtx.Now(); !o.nodeCtx.Stopped(); {
 		reading := o.historyReading()
-		reading.Lag = o.takeSample(o.nodeCtx.Context)
+		reading.Lags = o.takeSample(o.nodeCtx.Context)
 
 		if now := reading.At; !now.Before(due) {
 			// Round discards the monotonic clock, which due needs if the wall clock is stepped.
@@ -85,7 +85,7 @@ func (o *Observer) RunSampler() {
 
 // takeSample publishes new samples and returns the result of sampleLag. Until the first
 // observation, it measures only the offset lag, which the history needs.
-func (o *Observer) takeSample(ctx context.Context) (totalLag int64) {
+func (o *Observer) takeSample(ctx context.Context) (lags []history.GroupLag) {
 	if !o.samples.observed.Load() {
 		return o.sampleLag(ctx, false)
 	}
@@ -93,7 +93,7 @@ func (o *Observer) takeSample(ctx context.Context) (totalLag int64) {
 	step, cancel := o.nodeCtx.Timeout(ctx, sampleStepTimeout)
 	defer cancel()
 	actors.RunConcurrently(o.nodeCtx,
-		func() { totalLag = o.sampleLag(ctx, true) },
+		func() { lags = o.sampleLag(ctx, true) },
 		func() {
 			if open := o.Transactions.Read(step); open.Complete {
 				o.samples.transactions.store(open, o.nodeCtx.Now())
@@ -104,7 +104,7 @@ func (o *Observer) takeSample(ctx context.Context) (totalLag int64) {
 				o.samples.shareGroups.store(shares.Groups, o.nodeCtx.Now())
 			}
 		})
-	return totalLag
+	return lags
 }
 
 // addSamples copies the latest samples to obs. It requests an early sample for the first

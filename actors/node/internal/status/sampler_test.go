@@ -129,7 +129,7 @@ func TestLagSampleOmitsGroupsAboveMemoryLimit(t *testing.T) {
 			}
 			listing.groups = append(listing.groups, g)
 		}
-		_, complete := o.publishGroups(t.Context(), []int32{0}, []groupListing{listing}, true)
+		totals := o.publishGroups(t.Context(), []int32{0}, []groupListing{listing}, true)
 		sample, _ := o.samples.groups.load(time.Now())
 		got, retained := "", 0
 		for _, g := range sample[0] {
@@ -138,8 +138,8 @@ func TestLagSampleOmitsGroupsAboveMemoryLimit(t *testing.T) {
 				got += g.Group
 			}
 		}
-		if got != step.want || retained != 2*len(got) || complete != (got == "ab") {
-			t.Errorf("%+v: got %d lags of groups %q and complete = %t", step, retained, got, complete)
+		if got != step.want || retained != 2*len(got) || len(totals) != len(got) {
+			t.Errorf("%+v: got %d lags of groups %q and the totals %v", step, retained, got, totals)
 		}
 	}
 }
@@ -153,20 +153,19 @@ func TestLagSampleRetainsUnresponsiveCoordinator(t *testing.T) {
 		name     string
 		led      []int32
 		listings []groupListing
-		complete bool
+		totals   int
 		lags     int
 	}{
-		{"listed", []int32{4}, listed, true, 2},
-		{"no response", []int32{4}, nil, false, 2},
-		{"coordinator moved", nil, nil, true, 0},
-		{"coordinator returned", []int32{4}, listed, true, 2},
-		{"group deleted", []int32{4}, []groupListing{{partition: 4}}, true, 0},
+		{"listed", []int32{4}, listed, 1, 2},
+		{"no response", []int32{4}, nil, 0, 2},
+		{"coordinator moved", nil, nil, 0, 0},
+		{"coordinator returned", []int32{4}, listed, 1, 2},
+		{"group deleted", []int32{4}, []groupListing{{partition: 4}}, 0, 0},
 	} {
-		_, complete := o.publishGroups(t.Context(), step.led, step.listings, true)
+		totals := o.publishGroups(t.Context(), step.led, step.listings, true)
 		sample, _ := o.samples.groups.load(time.Now())
-		if n := len(sample.find(4, "g").Lags); n != step.lags || complete != step.complete {
-			t.Errorf("%s: got %d lags and complete = %t, want %d and %t",
-				step.name, n, complete, step.lags, step.complete)
+		if n := len(sample.find(4, "g").Lags); n != step.lags || len(totals) != step.totals {
+			t.Errorf("%s: got %d lags and %d totals, want %d and %d", step.name, n, len(totals), step.lags, step.totals)
 		}
 		if groups, _ := o.sampledGroups(time.Now()); len(groups) != 0 {
 			t.Errorf("%s: a node that has lost the leadership reports %+v", step.name, groups)

@@ -15,10 +15,6 @@ var trendsRPC = rpc.Method[[]lagtrend.Group, []lagtrend.Series]{Name: "trends"}
 // recordLag adds the total offset lag of a completely measured group to its history, and returns
 // it.
 func (o *Observer) recordLag(g *GroupStats) (total int64) {
-	if len(g.Lags) == 0 {
-		return 0
-	}
-
 	partitions := make([]string, 0, len(g.Lags))
 	for _, l := range g.Lags {
 		total += l.Records
