@@ -300,8 +300,9 @@ async function deadNode(open, cluster) {
   await orphan.press('node 2')
   await orphan.expectText('Reported by node 2')
   await orphan.page.close()
-  await until('the node is reported as down', async () => await tab.go('/console/') && /node 3 down.*impact:/.test(await tab.text()))
-  await tab.expectText('Diagnosis', 'Evidence:', 'Remedy:', 'Node 3 does not report its history')
+  await until('the node is reported as down', async () => await tab.go('/console/') && /node 3 is down.*impact:/.test(await tab.text()))
+  await tab.expectText('Problems', 'Evidence:', 'Remedy:', 'Node 3 does not report its history')
+  await tab.expectAbsent('Diagnosis')
   await tab.checkPage('dead-node')
   for (const [path, text] of [['/console/nodes/3', 'Problems'], ['/console/topics/orders/0', 'node is down']]) {
     await tab.go(path)

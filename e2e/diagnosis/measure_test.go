@@ -138,8 +138,8 @@ func status(n *cluster.Node) query {
 
 var findingElement = regexp.MustCompile(`class="(\w+)" data-finding="([\w-]+)"`)
 
-// loadFailure matches an inconclusive result that counts as incorrect, even if a refresh would resolve it.
-var loadFailure = regexp.MustCompile(`could not be loaded.*\n.*`)
+// loadFailure matches a warning that counts as incorrect, even if a refresh would resolve it.
+var loadFailure = regexp.MustCompile(`cannot diagnose the group.*`)
 
 // console loads a page and refreshes it as a browser would, for up to 20 s while it is inconclusive.
 func console(n *cluster.Node, path string) query {
@@ -152,6 +152,9 @@ func console(n *cluster.Node, path string) query {
 			var findings []diagnosis.Finding
 			for _, m := range findingElement.FindAllStringSubmatch(string(page), -1) {
 				findings = append(findings, diagnosis.Finding{Code: diagnosis.Code(m[2]), Fault: m[1] == "wrong"})
+			}
+			if len(findings) == 0 && strings.HasPrefix(path, "group") { // the page omits inconclusive findings
+				findings = []diagnosis.Finding{{Code: diagnosis.Inconclusive}}
 			}
 			if refreshes == 4 || !diagnosis.Has(findings, diagnosis.Inconclusive) {
 				return findings, err

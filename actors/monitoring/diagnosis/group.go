@@ -107,12 +107,6 @@ func (g Group) Diagnose() (all []Finding, final bool) {
 	return all, !Has(all, Inconclusive, NoLeader)
 }
 
-// GroupUnavailable is the diagnosis of a group whose evidence could not be collected.
-func GroupUnavailable(name, cause string) []Finding {
-	return []Finding{note(Inconclusive, "insufficient evidence: the state of the group could not be loaded").
-		withEvidence("%s", cause).withRemedy("troupe explain lag %s", shellQuote(name))}
-}
-
 // diagnoseLogs returns the causes in the partitions themselves, and the lagging partitions that
 // these causes do not explain.
 func (g Group) diagnoseLogs() (all []Finding, lagging []PartitionOffsets) {

@@ -44,9 +44,11 @@ type rootCause struct {
 	Groups          []effectGroup
 }
 
-// rootCauseList holds the displayed root causes and their total count.
+// rootCauseList holds the displayed root causes and their total count. Each cause is either part of
+// an incident or listed separately.
 type rootCauseList struct {
 	Name      string // identifies the list across page refreshes
+	Incidents []incident
 	Shown     []rootCause
 	Collapsed []rootCause // hidden until the user expands them
 	Count     int
@@ -63,13 +65,18 @@ const maxCausesExpanded = 5
 func (c *rootCauseList) add(cause clusterhealth.Cause) {
 	c.Count++
 	switch {
-	case c.Count <= maxCausesExpanded:
+	case len(c.Shown) < maxCausesExpanded:
 		c.Shown = append(c.Shown, newRootCause(cause))
-	case c.Count <= maxCausesShown:
+	case len(c.Shown)+len(c.Collapsed) < maxCausesShown:
 		c.Collapsed = append(c.Collapsed, newRootCause(cause))
 	default:
 		c.Omitted++
 	}
+}
+
+func (c *rootCauseList) addIncident(in incident) {
+	c.Count += len(in.causes)
+	c.Incidents = append(c.Incidents, in)
 }
 
 // effectGroup holds a root cause's effects of one kind.
@@ -124,7 +131,16 @@ func (c *Console) clusterPage(ctx context.Context, r *http.Request) (*pageData, 
 		view.Nodes = append(view.Nodes, row)
 	}
 
-	for _, cause := range causesByImpact(health) {
+	incidents, undescribed := groupIncidents(health.Findings, causesByImpact(health))
+	for _, in := range incidents {
+		if in.Harmless() {
+			view.Notices.addIncident(in)
+		} else {
+			view.Issues.addIncident(in)
+		}
+	}
+
+	for _, cause := range undescribed {
 		if cause.Kind == clusterhealth.Moving {
 			continue // listed separately, with progress
 		}

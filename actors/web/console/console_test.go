@@ -133,6 +133,38 @@ func TestClusterPageGroupsProblemsByCause(t *testing.T) {
 	}
 }
 
+func TestClusterPageShowsIncidentOnce(t *testing.T) {
+	h := clusterhealth.Cluster{MetaLeader: 1}
+	h.Problems = []clusterhealth.Problem{
+		{Kind: clusterhealth.NodeDown, Node: 3, Reason: "described by the finding"},
+		{Kind: clusterhealth.UnderReplicated, Node: -1, Partition: "orders-0", CausedBy: []metadata.NodeID{3}},
+		{Kind: clusterhealth.NodeDown, Node: 4, Reason: "without a finding"},
+	}
+	h.Findings = []diagnosis.Finding{{
+		Code: diagnosis.NodeDown, Fault: true, Cause: "node 3 is down",
+		Remedies: []string{"start it"}, Nodes: []int32{3},
+	}}
+	c := New(Options{Node: fakeNode{health: h}})
+	defer c.Close()
+
+	_, page := getPage(t, c, Path)
+
+	for text, want := range map[string]int{
+		`<li class="wrong"`:                         2,
+		"2\u00a0problems":                           1,
+		"node 3 is down":                            1,
+		"Remedy: start it":                          1,
+		"impact: 1\u00a0partition under-replicated": 1,
+		"without a finding":                         1,
+		"described by the finding":                  0,
+		"Diagnosis":                                 0,
+	} {
+		if got := strings.Count(page, text); got != want {
+			t.Errorf("page contains %q %d times, want %d", text, got, want)
+		}
+	}
+}
+
 func TestClusterPageDuringQuorumLoss(t *testing.T) {
 	h := clusterhealth.Cluster{MetaLeader: -1, Findings: []diagnosis.Finding{{Code: diagnosis.QuorumLost}}}
 	h.Problems = []clusterhealth.Problem{{Kind: clusterhealth.NodeDown, Node: 3}}

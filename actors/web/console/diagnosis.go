@@ -11,22 +11,23 @@ import (
 	"github.com/troupe-mq/troupe/actors/monitoring/diagnosis"
 )
 
-// diagnoseGroup returns the causes of a group's lag. Each page refresh contributes one sample.
-func (c *Console) diagnoseGroup(ctx context.Context, client *userClient, g *group) []diagnosis.Finding {
+// diagnoseGroup returns the causes of a group's lag. Each page refresh contributes one sample, and
+// the result is empty until the samples allow a conclusion.
+func (c *Console) diagnoseGroup(ctx context.Context, client *userClient, g *group) ([]diagnosis.Finding, error) {
 	if err := cmp.Or(g.Err, g.CommittedErr, g.Committed.Error()); err != nil {
-		return diagnosis.GroupUnavailable(g.Name, formatError(err))
+		return nil, err
 	}
 
 	observed := diagnosis.Group{Name: g.Name, State: g.State, Members: len(g.Members), Time: time.Now()}
 	observed.Partitions = evidence.GroupPartitions(&g.Group)
 	evidence.SetLag(observed.Partitions, g.Partitions)
 	if err := evidence.LoadOffsets(ctx, client.Raw, observed.Partitions); err != nil {
-		return diagnosis.GroupUnavailable(g.Name, formatError(err))
+		return nil, err
 	}
 
 	observed.History = c.groupSamples.add(groupViewer{user: client.owner, group: g.Name}, observed.Sample())
 	findings, _ := observed.Diagnose()
-	return findings
+	return slices.DeleteFunc(findings, func(f diagnosis.Finding) bool { return f.Code == diagnosis.Inconclusive }), nil
 }
 
 // Limits of a groupSampleCache, which uses at most about 2 MiB.

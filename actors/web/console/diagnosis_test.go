@@ -2,7 +2,9 @@ package console
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -24,12 +26,28 @@ func TestGroupSampleCacheIsBounded(t *testing.T) {
 	}
 }
 
-// A page without findings would suggest that the group is healthy.
+// A page with neither a finding nor a warning would suggest that the group is healthy.
 func TestDiagnoseGroupReportsMissingEvidence(t *testing.T) {
 	for _, g := range []adminclient.Group{{Err: context.DeadlineExceeded}, {CommittedErr: context.DeadlineExceeded}} {
-		got := new(Console).diagnoseGroup(t.Context(), &userClient{}, &group{Group: g})
-		if !diagnosis.Has(got, diagnosis.Inconclusive) {
-			t.Errorf("%+v: got %+v, want an inconclusive finding", g, got)
+		_, got := new(Console).diagnoseGroup(t.Context(), &userClient{}, &group{Group: g})
+
+		if want := context.DeadlineExceeded; !errors.Is(got, want) {
+			t.Errorf("%+v: got error %v, want %v", g, got, want)
+		}
+	}
+}
+
+func TestGroupPageOmitsInconclusiveDiagnosis(t *testing.T) {
+	c := startConsole(t, &fakeBroker{
+		topics: map[string]int32{"orders": 1},
+		groups: map[string]fakeGroup{"shipping": {topic: "orders", assignment: classicAssignment("orders", 1)}},
+	})
+
+	_, page := getPage(t, c, Path+"group?name=shipping")
+
+	for text, want := range map[string]bool{"offset lag</dt><dd>700": true, "Diagnosis": false, "diagnose": false} {
+		if got := strings.Contains(page, text); got != want {
+			t.Errorf("page contains %q: got %t, want %t", text, got, want)
 		}
 	}
 }
