@@ -93,11 +93,20 @@ func TestApplyAtServerStartupExitsOrReportsRejection(t *testing.T) {
 		t.Error("the node served a client before it applied the file")
 	}
 
+	// A closed connection resembles a TLS mismatch, but explain has the cause from the status.
+	explain := startProcess(t, dir, "explain", "node", "1", "-b", address)
+	explain.waitExit(1)
+	got := explain.output()
+	if !strings.Contains(got, "cannot apply apply.yaml") || strings.Contains(got, "protocol mismatch") {
+		t.Errorf("got this explanation, want only the rejected file:\n%s", got)
+	}
+
 	// Without the ACL, the node serves clients and reports the rejection.
 	writeApplyFile(t, dir, "topics: [{name: orders, replicas: 3}]")
 	awaitStatus(t, port, "startup-file-rejected", "INVALID_REPLICATION_FACTOR")
 	waitReady(t, port)
 	polltest.Eventually(t, "node serves clients", client.Ping)
+	awaitStatus(t, port, "unreachable_addresses", "dial tcp 127.0.0.1:1")
 
 	// The request must not create the declared topic, or the corrected file would only update it.
 	autoCreate := &kmsg.MetadataRequest{
