@@ -1,6 +1,7 @@
 package metadata
 
 import (
+	"fmt"
 	"maps"
 	"slices"
 
@@ -183,7 +184,7 @@ func (i *Image) CheckCapacityWithout(n NodeID) *protocol.Error {
 			if len(p.Replicas) > eligible {
 				return protocol.Errorf(kerr.InvalidReplicationFactor,
 					"topic %q has %d replicas per partition, but removing node %d leaves only %d nodes: "+
-						"add a node first, or lower the topic's replication factor", name, len(p.Replicas), n, eligible)
+						"add a node first, or %s", name, len(p.Replicas), n, eligible, describeShrinking(p, eligible))
 			}
 			if i.countHostsWithout(p, n) < len(p.Replicas) && slices.Contains(p.Nodes(), n) {
 				return protocol.Errorf(kerr.InvalidReplicationFactor, "cannot decommission node %d: only cordoned "+
@@ -192,6 +193,15 @@ func (i *Image) CheckCapacityWithout(n NodeID) *protocol.Error {
 		}
 	}
 	return nil
+}
+
+// describeShrinking returns the remedy that fits the replicas of p on the given number of nodes.
+func describeShrinking(p *Partition, nodes int) string {
+	maxReaders := nodes - p.ReplicationFactor()
+	if maxReaders < 0 {
+		return "lower the topic's replication factor"
+	}
+	return fmt.Sprintf("remove read replicas with `troupe topic alter %s --read-replicas %d`", p.Topic, maxReaders)
 }
 
 // countHostsWithout returns the number of nodes other than n that can retain or receive a replica

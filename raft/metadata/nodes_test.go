@@ -182,3 +182,18 @@ func TestNodeCommandsRejectInvalidNodes(t *testing.T) {
 		h.mustReject(c)
 	}
 }
+
+func TestDrainRejectionNamesReadReplicas(t *testing.T) {
+	h := newFixture(t, 3)
+	h.mustApply(registerCommand(4, 400))
+	topic := &CreateTopic{Name: "r", ID: TopicID{9}, Placement: [][]NodeID{{1, 2, 3}}}
+	p := h.mustApply(Command{CreateTopic: topic}).Partition("r", 0)
+	targets := append(p.TargetsForVoters(p.VoterNodes()), Target{Node: 4, Role: Reader})
+	h.mustApply(Command{AlterReplicas: &AlterReplicas{RaftGroup: p.RaftGroup, Targets: targets}})
+
+	err := h.mustReject(Command{DrainNode: &DrainNode{Node: 4}})
+
+	if want := "`troupe topic alter r --read-replicas 0`"; !strings.Contains(err.Error(), want) {
+		t.Errorf("got error %q, want the remedy %s", err, want)
+	}
+}
