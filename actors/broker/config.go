@@ -27,9 +27,11 @@ type Config struct {
 	Control, Bulk Endpoint
 	// Insecure allows externally reachable listeners without authentication, like security.insecure.
 	// Otherwise, Start rejects them if DataDir is new, and logs a warning if it is not. Control and Bulk
-	// are never authenticated: any host that connects to them can read and modify all data. Unless
-	// Insecure is set, a single node with authentication or ACLs therefore rejects their connections.
+	// are never authenticated: any host that connects to them can read and modify all data.
 	Insecure bool
+	// AllowAnonymousPeers lets other nodes join a single node with authentication or ACLs, like
+	// peer.allow.anonymous. Otherwise, such a node rejects connections to Control and Bulk.
+	AllowAnonymousPeers bool
 	// Peers are the initial members of the cluster by node ID, including this node. If Peers and Join
 	// are empty, the broker forms a single-node cluster.
 	Peers map[int32]Peer

@@ -153,6 +153,15 @@ func TestConfigProtectsPeerPortsOfSecuredNode(t *testing.T) {
 		}},
 		{name: "opt-out", configure: func(c *broker.Config) {
 			c.Listeners[0] = sasl
+			c.AllowAnonymousPeers = true
+		}},
+		{name: "private PLAINTEXT listener", wantReject: true, configure: func(c *broker.Config) {
+			c.Listeners = []broker.Listener{sasl, {Name: "PLAINTEXT", Listen: ":0"}}
+			c.Insecure = true
+		}},
+		{name: "insecure joining node", configure: func(c *broker.Config) {
+			c.Listeners[0] = sasl
+			c.Join = []string{peer.Control}
 			c.Insecure = true
 		}},
 		{name: "peer TLS", configure: func(c *broker.Config) {

@@ -80,6 +80,8 @@ func (b *Broker) checkListeners() error {
 		PeerTLSRequired: peers.Identity != nil && peers.Stage == transport.TLSRequired,
 		HasPeers:        len(c.Peers) > 1 || len(c.Join) > 0,
 		WarnOnly:        b.hooks.WarnInsecure, SecuredController: b.hooks.SecuredController,
+
+		AllowAnonymousPeers: c.AllowAnonymousPeers,
 	}
 	for _, l := range c.Listeners {
 		all.Clients = append(all.Clients, startup.Listener{Name: l.Name, Listen: l.Listen})

@@ -12,6 +12,9 @@ import (
 // singleNodeLogInterval limits the log of rejected connections, because a joining node retries.
 const singleNodeLogInterval = 5 * time.Second
 
+const anonymousPeersRemedy = "require peer TLS (see troupe tls --help), or set peer.allow.anonymous to true " +
+	"(TROUPE_PEER_ALLOW_ANONYMOUS=true)"
+
 var errSingleNode = errors.New("transport: a secured single node accepts no peer connections")
 
 // singleNodeCredentials implements Security.RejectWhileAlone. It rejects a connection before gRPC
@@ -45,8 +48,7 @@ func (c *singleNodeCredentials) ServerHandshake(raw net.Conn) (net.Conn, credent
 
 	c.logLimit.Do(func() {
 		c.transport.log.Warn("rejected incoming peer connection: this single node is secured, but cannot "+
-			"authenticate peers; to add nodes, require peer TLS (see troupe tls --help), or set security.insecure "+
-			"to true (TROUPE_SECURITY_INSECURE=true)", "address", raw.RemoteAddr().String())
+			"authenticate peers; to add nodes, "+anonymousPeersRemedy, "address", raw.RemoteAddr().String())
 	})
 	return nil, nil, errSingleNode
 }

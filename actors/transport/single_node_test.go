@@ -43,7 +43,7 @@ func TestSingleNodeRejectsConnectionsOnBothPorts(t *testing.T) {
 			if speaksGRPC(t, n.address.Bulk) {
 				t.Error("the bulk port accepted a connection")
 			}
-			if !n.log.contains("security.insecure") {
+			if !n.log.contains("peer.allow.anonymous") {
 				t.Error("the log does not name the opt-out")
 			}
 		})

@@ -295,6 +295,7 @@ func brokerConfig(c *config.Config, log *slog.Logger) broker.Config {
 		HTTPS:                 c.HTTPS,
 		Prometheus:            c.Prometheus,
 		AdminToken:            c.AdminToken,
+		AllowAnonymousPeers:   c.AllowAnonymousPeers,
 		AllowAnonymousHTTP:    c.AllowAnonymousHTTP,
 		Console:               c.Console,
 		PublicMetrics:         c.Telemetry.AllowAnonymous,

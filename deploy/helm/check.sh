@@ -23,6 +23,7 @@ node_port=external.enabled=true,external.type=NodePort,external.host=example.com
 has 'nodePort: 32767' "$(render --set "$node_port,external.baseNodePort=32764,resources.limits.cpu=500m")"
 out=$(render --set "$secure" --set 'secrets={extra}',settings.memory=1GiB,rackAwareness.enabled=true)
 has 'security.insecure: "false"' "$out"
+has 'peer.allow.anonymous: "false"' "$out"
 has 'listeners: "SASL_SSL://:9092"' "$out"
 has 'mountPath: /etc/troupe/secrets/extra' "$out"
 has 'peer.tls.certificate:' "$out"
@@ -35,6 +36,7 @@ has 'KUBERNETES_BOOTSTRAP_CONFIGMAP, value: orders-troupe-bootstrap}' "$out"
 has '"resourceNames":["orders-troupe-bootstrap"],"resources":["configmaps"],"verbs":["create","patch"]' "$out"
 has 'kind: NetworkPolicy' "$out"
 has 'security.insecure: "true"' "$out"
+has 'peer.allow.anonymous: "true"' "$out"
 has 'http.listen: ":9094"' "$out"
 has 'path: /healthz, port: http, scheme: HTTP}' "$out"
 # After scaling, the initial member must know the added brokers, and must not restart.

@@ -34,6 +34,7 @@ var nodeSettings = map[string]Visibility{
 	"otlp.endpoint":                        PrivateURL,
 	"otlp.metrics.interval":                Public,
 	"otlp.protocol":                        Public,
+	"peer.allow.anonymous":                 Public,
 	"peer.tls.ca":                          Private,
 	"peer.tls.certificate":                 Private,
 	"peer.tls.stage":                       Public,

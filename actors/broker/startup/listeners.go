@@ -25,6 +25,8 @@ type Listeners struct {
 	WarnOnly        bool   // treat a new node like an existing node
 	// SecuredController is set if a Kafka configuration's controller listener uses TLS or SASL.
 	SecuredController bool
+	// AllowAnonymousPeers is peer.allow.anonymous.
+	AllowAnonymousPeers bool
 }
 
 // Result is the outcome of Listeners.Check for a node that may start.
@@ -49,17 +51,21 @@ func (l Listeners) Check(o authn.Options, remedies Remedies) (result Result, err
 	}
 
 	security, err := authn.New(o)
-	if err != nil || l.AllowInsecure {
+	if err != nil {
 		return Result{}, err
 	}
 
 	// A peer bypasses authentication and ACLs, and any local user can reach a loopback port.
-	if !l.PeerTLSRequired && l.isSecured(security, o.Settings) {
-		result.RejectPeers = !l.HasPeers
-		if l.HasPeers && len(l.InsecurePeers()) == 0 {
-			result.Warnings = append(result.Warnings, "no authentication on control.listen and bulk.listen, so any "+
-				"local user can read and modify all data"+warningRemedy)
-		}
+	// AllowInsecure does not open the peer ports, because a private PLAINTEXT listener also needs it.
+	peersBypassSecurity := !l.PeerTLSRequired && !l.AllowAnonymousPeers && l.isSecured(security, o.Settings)
+	result.RejectPeers = peersBypassSecurity && !l.HasPeers
+	if l.AllowInsecure {
+		return result, nil
+	}
+
+	if peersBypassSecurity && l.HasPeers && len(l.InsecurePeers()) == 0 {
+		result.Warnings = append(result.Warnings, "no authentication on control.listen and bulk.listen, so any "+
+			"local user can read and modify all data"+warningRemedy)
 	}
 
 	const peerRisk = " Any host that connects can read and modify all data."

@@ -186,7 +186,7 @@ func (n *Node) launch(cmd *exec.Cmd) error {
 }
 
 // environment returns the test's environment without TROUPE_ variables. Only nodes on separate
-// machines get TROUPE_SECURITY_INSECURE. E2E_EXTENTS=off disables extent files, and
+// machines get the opt-outs for unauthenticated access. E2E_EXTENTS=off disables extent files, and
 // E2E_EXTENTS=alternate disables them in every second run of a node.
 func (n *Node) environment() []string {
 	env := slices.DeleteFunc(os.Environ(), func(e string) bool { return strings.HasPrefix(e, "TROUPE_") })
@@ -204,7 +204,7 @@ func (n *Node) environment() []string {
 	if n.machine == nil {
 		return env
 	}
-	return append(env, "TROUPE_SECURITY_INSECURE=true")
+	return append(env, "TROUPE_SECURITY_INSECURE=true", "TROUPE_PEER_ALLOW_ANONYMOUS=true")
 }
 
 // Kill sends SIGKILL and waits for the process to exit.

@@ -36,7 +36,7 @@ func (c *Config) AllListeners() startup.Listeners {
 		PeerTLSRequired: c.PeerTLS.Certificate != "" && c.PeerTLS.Stage == "required",
 		HasPeers:        len(c.Peers) > 1 || len(c.Join) > 0,
 
-		SecuredController: c.SecuredController,
+		SecuredController: c.SecuredController, AllowAnonymousPeers: c.AllowAnonymousPeers,
 	}
 	for _, l := range c.Listeners {
 		all.Clients = append(all.Clients, startup.Listener{Name: l.Name, Listen: l.Listen})
@@ -74,6 +74,7 @@ type Config struct {
 	HTTPListen                       string
 	HTTPS                            bool // serve HTTPListen over TLS
 	AllowAnonymousHTTP               bool // http.allow.anonymous
+	AllowAnonymousPeers              bool // peer.allow.anonymous
 	// allow externally reachable listeners without authentication
 	Insecure               bool
 	AdminToken             string   // empty if no token is configured
@@ -170,6 +171,7 @@ func (r *resolver) resolve() *Config {
 	c.AdminToken = v["admin.token"]
 	c.Insecure = v["security.insecure"] == "true"
 	c.AllowAnonymousHTTP = v["http.allow.anonymous"] == "true"
+	c.AllowAnonymousPeers = v["peer.allow.anonymous"] == "true"
 	c.Console = v["console.enabled"]
 
 	if address := v["console.prometheus.url"]; address != "" {

@@ -77,6 +77,11 @@ var Settings = []Setting{
 			"nodes, or two comma-separated files. Create it with `troupe tls node`. Reloaded on " +
 			"change. If empty, peer connections are neither encrypted nor authenticated."},
 	{Name: "peer.tls.ca", Group: "Cluster", Doc: "PEM file with the CA certificates used to verify other nodes."},
+	{Name: "peer.allow.anonymous", Group: "Cluster", Default: "false",
+		Doc: "Let other nodes join a single node that has authentication or ACLs, but does not require peer " +
+			"TLS. Any process that reaches control.listen and bulk.listen can then read and modify all data. " +
+			"If false, such a node rejects peer connections.",
+		validate: oneOf("true", "false"), ignoreCase: true},
 	{Name: "listeners", Group: "Network", Default: "PLAINTEXT://:9092",
 		Doc: "Comma-separated Kafka client listeners, each NAME://host:port. The names PLAINTEXT, " +
 			"SSL, SASL_PLAINTEXT and SASL_SSL select that security protocol. Map other names with " +
@@ -84,8 +89,7 @@ var Settings = []Setting{
 	{Name: "security.insecure", Group: "Network", Default: "false",
 		Doc: "Allow externally reachable listeners without authentication, including peer " +
 			"listeners that do not require TLS. If false and such a listener exists, a node with " +
-			"a new data.dir fails to start and an existing node logs a warning. If false, a single node " +
-			"with authentication or ACLs also rejects peer connections, unless it requires peer TLS.",
+			"a new data.dir fails to start and an existing node logs a warning.",
 		validate: oneOf("true", "false"), ignoreCase: true},
 	{Name: "advertised.listeners", Group: "Network",
 		Doc: "Listener addresses advertised to clients. Defaults to listeners, with a wildcard " +

@@ -76,6 +76,7 @@ http.listen: "{{ if include "troupe.httpSecret" $root }}https://{{ end }}:9094"
 schema.registry.listen: "{{ if include "troupe.httpSecret" $root }}https://{{ end }}:8081"
 {{- end }}
 security.insecure: "{{ $v.insecure }}"
+peer.allow.anonymous: "{{ $v.insecure }}"
 {{- if $v.external.enabled }}
 {{- $external := printf "%s:%s" (include "troupe.externalHost" .) (include "troupe.externalPort" .) }}
 listeners: "{{ $v.security }}://:9092,EXTERNAL://:9096"

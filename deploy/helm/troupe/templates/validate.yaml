@@ -16,7 +16,7 @@
 
 {{- $managed := list "node.id" "broker.id" "data.dir" "peers" "join" "listeners" "advertised.listeners"
   "listener.security.protocol.map" "control.listen" "control.advertised" "bulk.listen" "bulk.advertised"
-  "http.listen" "schema.registry.listen" "security.insecure" "peer.tls.stage" }}
+  "http.listen" "schema.registry.listen" "security.insecure" "peer.allow.anonymous" "peer.tls.stage" }}
 {{- if $v.rackAwareness.enabled }}{{ $managed = append $managed "broker.rack" }}{{ end }}
 {{- if $v.superUsers }}{{ $managed = concat $managed (list "super.users" "authorizer.class.name") }}{{ end }}
 {{- if $v.sasl.secretName }}{{ $managed = append $managed "sasl.scram.bootstrap.users.file" }}{{ end }}

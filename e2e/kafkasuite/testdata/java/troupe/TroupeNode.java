@@ -138,7 +138,7 @@ public final class TroupeNode {
             config.write(file);
             // Tests add brokers to secured single nodes, which have no peer certificates.
             var builder = new ProcessBuilder(System.getProperty("troupe.binary"), "server", "--config=" + file,
-                "--security.insecure=true", cluster.membershipFlag(this));
+                "--security.insecure=true", "--peer.allow.anonymous=true", cluster.membershipFlag(this));
             builder.environment().keySet().removeIf(name -> name.startsWith("TROUPE_"));
             return builder.redirectErrorStream(true).redirectOutput(ProcessBuilder.Redirect.appendTo(log.toFile()))
                 .start();
