@@ -60,6 +60,8 @@ type GRPCTransport struct {
 	calls      callTable
 	versionLog rate.Sometimes // throttles the log of rejectVersion
 
+	openPortsWarning sync.Once // see warnOpenPeerPorts
+
 	wake     chan struct{} // signals a connection change to monitorPeers
 	stop     sync.Once
 	stopping chan struct{}
@@ -319,6 +321,7 @@ func (r *GRPCTransport) SetPeer(n metadata.NodeID, a Address) {
 		}
 		r.RemovePeer(n)
 	}
+	r.warnOpenPeerPorts()
 
 	p := &peer{id: n, address: a, metrics: r.metricsFor(n)}
 	p.windows[control].init(r.options.Window / 4)

@@ -35,6 +35,19 @@ func (r *GRPCTransport) rejectWhileAlone(creds credentials.TransportCredentials)
 	}
 }
 
+// warnOpenPeerPorts logs once that a peer ends the protection of Security.RejectWhileAlone. The
+// startup checks cannot detect this, because the peers of a grown cluster come from its metadata.
+func (r *GRPCTransport) warnOpenPeerPorts() {
+	if !r.options.Security.RejectWhileAlone {
+		return
+	}
+
+	r.openPortsWarning.Do(func() {
+		r.log.Warn("this secured node has peers, but no authentication on control.listen and bulk.listen, so any " +
+			"process that connects can read and modify all data; " + anonymousPeersRemedy)
+	})
+}
+
 // ServerHandshake implements credentials.TransportCredentials. gRPC closes raw after an error.
 func (c *singleNodeCredentials) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInfo, error) {
 	if len(c.transport.listPeers()) > 0 {

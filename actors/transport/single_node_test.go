@@ -67,6 +67,24 @@ func TestSingleNodeAcceptsConnectionsOnlyWhileItHasPeers(t *testing.T) {
 	}
 }
 
+func TestSingleNodeWarnsWhenPeerOpensItsPorts(t *testing.T) {
+	const warning = "no authentication on control.listen"
+	secured := startSecure(t, 1, Security{RejectWhileAlone: true})
+	unsecured := startSecure(t, 2, Security{})
+	if secured.log.contains(warning) {
+		t.Error("the secured node logged the warning without a peer")
+	}
+
+	connectPeers(secured, unsecured)
+
+	if !secured.log.contains(warning) {
+		t.Error("the secured node did not log the warning")
+	}
+	if unsecured.log.contains(warning) {
+		t.Error("the unsecured node logged the warning")
+	}
+}
+
 func TestSingleNodeDoesNotLogPortProbe(t *testing.T) {
 	n := startSecure(t, 1, Security{RejectWhileAlone: true})
 
