@@ -31,8 +31,8 @@ func isSameValue(name, a, b string) bool {
 // checkVariablesAgainstFile rejects each KAFKA_* variable that contradicts a security setting in
 // the properties file. Apache's image would use the variable, but Bitnami's image and
 // kafka-server-start would use the file, so either value could have protected the replaced broker.
+// If the file excludes variables, the defaults of its absent settings count as its values.
 func (l *imageLoader) checkVariablesAgainstFile() {
-	var added []string
 	for _, name := range sortedKeys(l.pending) {
 		variable := l.variables[name]
 		if !isKafkaVariable(variable) {
@@ -40,15 +40,16 @@ func (l *imageLoader) checkVariablesAgainstFile() {
 		}
 
 		_, isInFile := l.fileValues[name]
+		isJVMOption := variable == "KAFKA_OPTS" // Every image passes it to the JVM.
+		isIgnoredByKafka := l.fileExcludesVariables && !isInFile && !isJVMOption
 		if setting := l.contradictedSetting(name); setting != "" {
 			l.addErrorf("%s contradicts the security setting %s in %s: remove the variable, or move its value "+
 				"to the file", variable, setting, l.file)
-		} else if l.fileExcludesVariables && affectsSecurity(name) && !isInFile {
-			added = append(added, variable)
+		} else if isIgnoredByKafka && affectsSecurity(name) {
+			l.addErrorf("%s adds a security setting to %s, although Kafka would ignore the variable: remove it, "+
+				"or move its value to the file", variable, l.file)
 		}
 	}
-
-	l.warnList("these variables add security settings to "+l.file+", although Kafka would ignore them", added)
 }
 
 // contradictedSetting returns the security setting in the file that the variable for the named

@@ -110,17 +110,27 @@ func TestKafkaImageRejectsDifferentListenersInTwoVariables(t *testing.T) {
 	checkImageError(t, err, "")
 }
 
-func TestKafkaImageWarnsAboutSecurityVariableThatKafkaWouldIgnore(t *testing.T) {
-	const variable = "KAFKA_ALLOW_EVERYONE_IF_NO_ACL_FOUND"
-	for path, want := range map[string]bool{bitnamiProperties: true, mountedProperties: false} {
-		c, err := loadImage(map[string]string{path: securedProperties}, variable+"=true")
-		if err != nil {
-			t.Fatal(err)
-		}
+func TestKafkaImageRejectsSecurityVariableThatKafkaWouldIgnore(t *testing.T) {
+	const added = " adds a security setting to "
+	for variable, wantError := range map[string]string{
+		"KAFKA_CFG_ALLOW_EVERYONE_IF_NO_ACL_FOUND=true":                     "NO_ACL_FOUND" + added,
+		"KAFKA_CFG_LISTENER_SECURITY_PROTOCOL_MAP=SASL_PLAINTEXT:PLAINTEXT": "PROTOCOL_MAP" + added,
 
-		if got := strings.Contains(strings.Join(c.Warnings, "\n"), variable); got != want {
-			t.Errorf("%s: got warnings %q, want one about %s: %t", path, c.Warnings, variable, want)
-		}
+		"KAFKA_CFG_NUM_PARTITIONS=3":                              "",
+		"KAFKA_OPTS=-Djava.security.auth.login.config=/jaas.conf": "",
+	} {
+		name, _, _ := strings.Cut(variable, "=")
+		t.Run(name, func(t *testing.T) {
+			_, err := loadImage(map[string]string{bitnamiProperties: securedProperties}, variable)
+			checkImageError(t, err, wantError)
+
+			_, err = Load(selectFile(t, securedProperties, variable))
+			checkImageError(t, err, wantError)
+
+			// Apache's image applies the variable.
+			_, err = loadImage(map[string]string{mountedProperties: securedProperties}, variable)
+			checkImageError(t, err, "")
+		})
 	}
 }
 

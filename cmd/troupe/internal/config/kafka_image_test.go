@@ -71,7 +71,7 @@ func TestKafkaImageTranslation(t *testing.T) {
 			want: values{"node.id": "1", "peers": "", "authorizer.class.name": configdef.StandardAuthorizer},
 		},
 		"Bitnami": {
-			files: values{"bitnami/kafka/config/server.properties": "broker.rack=file"},
+			files: values{"opt/bitnami/kafka/config/server.properties": "broker.rack=file"},
 			environ: []string{
 				"KAFKA_CFG_NODE_ID=0", "KAFKA_CFG_CONTROLLER_QUORUM_VOTERS=0@kafka:9093",
 				"KAFKA_CFG_LISTENERS=A://:9094", "KAFKA_CFG_NUM_PARTITIONS=2", "KAFKA_NUM_PARTITIONS=3",
