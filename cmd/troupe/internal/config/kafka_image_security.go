@@ -124,12 +124,16 @@ var (
 	revocationOption = regexp.MustCompile(
 		`-D(com\.sun\.net\.ssl\.checkRevocation|com\.sun\.security\.enableCRLDP|ocsp\.enable)=["']?(?i:true)`)
 
+	// jvmOptionsFile matches the options that read further options from a file. "@@" is a literal "@".
+	jvmOptionsFile = regexp.MustCompile(`(^|\s)["']?(@[^@]|-XX:VMOptionsFile=)`)
+
 	// jvmSecurityOption matches the other options that configure TLS or authentication.
 	jvmSecurityOption = regexp.MustCompile(`-D(java\.security|javax\.net\.ssl|jdk\.tls|jdk\.certpath)\.`)
 )
 
 // checkJVMSecurityOptions rejects the JVM options that enable certificate revocation, because the
-// node would accept revoked certificates. It warns about the other security options.
+// node would accept revoked certificates, and the files that could contain such options. It warns
+// about the other security options.
 func (l *imageLoader) checkJVMSecurityOptions(environ []string) {
 	var ignored []string
 	for _, entry := range slices.Sorted(slices.Values(environ)) {
@@ -142,6 +146,10 @@ func (l *imageLoader) checkJVMSecurityOptions(environ []string) {
 			l.addErrorf("%s sets %s, but Troupe supports neither CRLs nor OCSP and would accept revoked "+
 				"certificates: deny their principals with ACLs or replace the CA, then remove the option",
 				variable, option[1])
+		}
+		if jvmOptionsFile.MatchString(options) {
+			l.addErrorf("%s reads JVM options from a file, which could contain security settings: replace @FILE "+
+				"or -XX:VMOptionsFile with the options in the file", variable)
 		}
 
 		// translateJVMOptions applies or reports the options in KAFKA_OPTS.

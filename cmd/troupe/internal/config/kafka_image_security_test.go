@@ -148,6 +148,19 @@ func TestKafkaImageRejectsRevocationOptions(t *testing.T) {
 	}
 }
 
+func TestKafkaImageRejectsJVMOptionsFile(t *testing.T) {
+	const rejected = "JDK_JAVA_OPTIONS reads JVM options from a file"
+	for options, wantError := range map[string]string{
+		"@/options":                  rejected,
+		`-Da=hunter2 "@/options"`:    rejected,
+		"-XX:VMOptionsFile=/options": rejected,
+		"-Downer=ops@example.com":    "",
+	} {
+		_, err := loadImage(nil, "JDK_JAVA_OPTIONS="+options)
+		checkImageError(t, err, wantError)
+	}
+}
+
 func TestKafkaImageWarnsAboutIgnoredJVMSecurityOptions(t *testing.T) {
 	const jaas = "-Djava.security.auth.login.config=/jaas.conf"
 	c, err := loadImage(nil, "EXTRA_ARGS="+jaas, "KAFKA_OPTS="+jaas, "JAVA_TOOL_OPTIONS=-Xmx1g")
