@@ -25,7 +25,13 @@ func isSameValue(name, a, b string) bool {
 	if slices.Contains(unorderedLists, name) {
 		return slices.Equal(slices.Sorted(slices.Values(splitList(a))), slices.Sorted(slices.Values(splitList(b))))
 	}
-	return configdef.Trim(a) == configdef.Trim(b)
+
+	a, b = configdef.Trim(a), configdef.Trim(b)
+	isBoolean := !isSecret(name) && (strings.EqualFold(a, "true") || strings.EqualFold(a, "false"))
+	if isBoolean {
+		return strings.EqualFold(a, b)
+	}
+	return a == b
 }
 
 // checkVariablesAgainstFile rejects each KAFKA_* variable that contradicts a security setting in

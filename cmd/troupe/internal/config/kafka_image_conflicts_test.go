@@ -48,6 +48,11 @@ func TestKafkaImageRejectsVariableThatContradictsFile(t *testing.T) {
 			variable:    "KAFKA_SSL_KEY_PASSWORD=hunter2b",
 			wantSetting: "ssl.key.password",
 		},
+		"password that resembles a boolean": {
+			file:        "ssl.key.password=true",
+			variable:    "KAFKA_SSL_KEY_PASSWORD=TRUE",
+			wantSetting: "ssl.key.password",
+		},
 		"listeners": {
 			file:        securedProperties,
 			variable:    "KAFKA_LISTENERS=PLAINTEXT://:9092",
@@ -78,6 +83,9 @@ func TestKafkaImageRejectsVariableThatContradictsFile(t *testing.T) {
 		"reordered list":    {file: "listeners=A://:9092, B://:9093", variable: "KAFKA_LISTENERS=B://:9093,A://:9092"},
 		"other setting":     {file: "num.partitions=2", variable: "KAFKA_NUM_PARTITIONS=3"},
 		"Troupe's variable": {file: securedProperties, variable: "TROUPE_LISTENERS=PLAINTEXT://:9092"},
+		"boolean in upper case": {
+			file: "allow.everyone.if.no.acl.found=false", variable: "KAFKA_ALLOW_EVERYONE_IF_NO_ACL_FOUND=FALSE",
+		},
 		"advertised address": {
 			file: "advertised.listeners=SSL://a:9092", variable: "KAFKA_ADVERTISED_LISTENERS=SSL://b:9092",
 		},
