@@ -24,6 +24,7 @@ func Import(file string, known Catalog) (text string, todos []string, err error)
 	r.expandAll(true)
 	r.moveHTTPPort(file)
 	needsPeers := r.discardControllers()
+	r.warnVotersArePeers(file)
 	c := r.resolve()
 	r.checkImportedSecurity(c, needsPeers)
 	r.warnUnused()
@@ -133,7 +134,7 @@ func (r *resolver) discardControllers() bool {
 
 	r.values["peers"] = ""
 	r.controllers = ""
-	r.warnings = slices.DeleteFunc(r.warnings, func(w string) bool { return strings.HasSuffix(w, votersAsPeers) })
+	r.votersArePeers = false
 	r.addErrorf("peers: list the initial brokers, including this one, as ID@HOST:CONTROL_PORT,… Troupe has no " +
 		"dedicated controllers or ZooKeeper. For a single node, remove the setting")
 	return true

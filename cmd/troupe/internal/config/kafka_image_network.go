@@ -59,9 +59,6 @@ func (l *imageLoader) checkRoles() {
 	case len(voters)+len(servers) == 0:
 		l.checkStandalone(id)
 	}
-
-	// In a container, the voters are the usual way to list the members.
-	l.warnings = slices.DeleteFunc(l.warnings, func(w string) bool { return strings.HasSuffix(w, votersAsPeers) })
 }
 
 // checkStandalone rejects a node without voters if other settings describe a cluster member. A

@@ -151,6 +151,8 @@ type resolver struct {
 	harmless []string // see Config.Harmless
 	// controllers lists the KRaft controllers if server.properties describes a multi-node cluster.
 	controllers string
+	// votersArePeers is set if peers was derived from controller.quorum.voters.
+	votersArePeers bool
 	// properties holds the untranslated content of server.properties; nil if none was read.
 	properties map[string]string
 }

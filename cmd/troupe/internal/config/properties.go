@@ -25,6 +25,7 @@ func (r *resolver) loadProperties(path string) {
 		return
 	}
 	r.applyProperties(values, path)
+	r.warnVotersArePeers(path)
 }
 
 func (r *resolver) applyProperties(values map[string]string, path string) {
@@ -122,15 +123,21 @@ func (r *resolver) rejectKafkaFiles(files fs.FS, dir string) {
 	}
 }
 
-const votersAsPeers = "using controller.quorum.voters as peers (the initial cluster members and their control " +
-	"addresses)"
-
 // translateQuorumVoters uses the KRaft voters as the initial members. Both settings have the format
 // id@host:port, and the controller port becomes the control port.
 func (r *resolver) translateQuorumVoters(values map[string]string, voters, path string) {
 	if all := splitList(voters); len(all) > 1 && values["peers"] == "" && values["join"] == "" {
 		values["peers"] = voters
-		r.warnf("%s: %s", path, votersAsPeers)
+		r.votersArePeers = true
+	}
+}
+
+// warnVotersArePeers reports that the voters in the file at path have become the initial members.
+// Containers omit the warning, because their voters are the usual way to list the members.
+func (r *resolver) warnVotersArePeers(path string) {
+	if r.votersArePeers {
+		r.warnf("%s: using controller.quorum.voters as peers (the initial cluster members and their control "+
+			"addresses)", path)
 	}
 }
 
