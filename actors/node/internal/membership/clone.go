@@ -43,13 +43,74 @@ func (m *Manager) detectClone(node metadata.NodeID, incarnation, runID uint64) c
 	// previous run still responds on the existing connection. After a restart it cannot, however
 	// quick the restart was, because it released the data directory before the new run began.
 	running, ok := m.handshakePeer(node, m.newHandshake())
-	if !ok || running.Incarnation != incarnation || running.RunID == runID {
+	if !ok {
+		return cloneVerdict{}
+	}
+	return m.compareRuns(node, running, incarnation, runID)
+}
+
+// compareRuns returns the verdict on a run, given the handshake of a process that is running.
+func (m *Manager) compareRuns(node metadata.NodeID, running handshake, incarnation, runID uint64) cloneVerdict {
+	if running.Incarnation != incarnation || running.RunID == runID {
 		return cloneVerdict{}
 	}
 
 	registered := m.nodeCtx.Image().Nodes[node]
 	isRegistered := registered != nil && registered.Control == running.Control
 	return cloneVerdict{Clone: true, OtherIsMember: isRegistered && m.peerRuns.isCurrent(node, running.RunID)}
+}
+
+// memberAddress returns a node's registered control address, or its configured address if the image
+// lacks the node, as it does during startup. It is empty if neither exists.
+func (m *Manager) memberAddress(node metadata.NodeID) string {
+	if registered := m.nodeCtx.Image().Nodes[node]; registered != nil {
+		return registered.Control
+	}
+	return m.nodeCtx.InitialMembers[node].Control
+}
+
+// isMovedRun reports whether a run is not recorded yet, and has another address than the member.
+func (m *Manager) isMovedRun(node metadata.NodeID, req runCheckRequest) bool {
+	address := m.memberAddress(node)
+	return address != "" && address != req.Control && !m.peerRuns.isCurrent(node, req.Report.ID)
+}
+
+// memberProbeTimeout lets a rolled-back node receive its result before its own request times out,
+// even if no process has the member's address.
+const memberProbeTimeout = handshakeTimeout / 2
+
+// checkMovedRun checks a run at a new address without recording it.
+//
+// A member and its copy that start together have the same run number, so the first to be recorded
+// makes the other appear rolled back, and peers could disagree on the order. A run at a new address
+// is therefore recorded only once that address is registered, or this node has connected to it (see
+// checkRun). Until then, the member can start and take precedence.
+//
+// This preserves rollback detection. detectRollback applies to every run, and no record is erased.
+// A deferred run has the same status as a run that could not reach this node: neither side is
+// verified, so they exchange no Raft messages. Any node that receives a vote or an acknowledgement
+// from the run has thus persisted it first, and rejects a disk that predates it.
+func (m *Manager) checkMovedRun(node metadata.NodeID, report runReport) (v cloneVerdict, rollback error) {
+	rollback = m.peerRuns.check(node, report)
+	if rollback == nil {
+		return cloneVerdict{}, nil
+	}
+
+	// The recorded run can be a member that has just started, and that detectClone missed for lack of
+	// a connection. The copy is rejected in either case, but a clone need not retire its disk.
+	ctx, cancel := m.nodeCtx.Timeout(m.nodeCtx.Context, memberProbeTimeout)
+	defer cancel()
+	running, err := handshakeRPC.CallWith(m.newHandshake(), func(body []byte) ([]byte, error) {
+		return m.nodeCtx.Transport.CallAddress(ctx, m.memberAddress(node), handshakeRPC.Name, body)
+	})
+	if err != nil {
+		return cloneVerdict{}, rollback
+	}
+
+	if v = m.compareRuns(node, running, report.Incarnation, report.ID); v.Clone {
+		return v, nil
+	}
+	return cloneVerdict{}, rollback
 }
 
 // CloneError rejects a process that runs on a copy of a running member's disk.

@@ -67,12 +67,78 @@ func TestRunCheckRejectsCloneOfRunningMember(t *testing.T) {
 	} {
 		m, _ := newMember(c.connected)
 
-		resp, err := m.checkPeerRun(3, next)
+		resp, err := m.checkPeerRun(3, runCheckRequest{Report: next})
 
 		recorded := m.peerRuns.isCurrent(3, next.ID)
 		if err != nil || resp.Verdict.Clone != c.wantClone || recorded == c.wantClone {
 			t.Errorf("%s: got %+v, %v, recorded=%t; want clone=%t", name, resp, err, recorded, c.wantClone)
 		}
+	}
+}
+
+// unconnectedTransport has no peer connections. Only the processes in listening respond.
+type unconnectedTransport struct {
+	connectedTransport
+	listening map[string]handshake // by control address
+}
+
+func (t unconnectedTransport) CallAddress(_ context.Context, address, _ string, _ []byte) ([]byte, error) {
+	if h, ok := t.listening[address]; ok {
+		return json.Marshal(h)
+	}
+	return nil, context.DeadlineExceeded
+}
+
+// Node 3 is registered at the address "a". It and its copy both start run 2, and their checks arrive
+// before node 1 has connected to either.
+func TestCloneThatStartsWithMemberIsRejectedInAnyOrder(t *testing.T) {
+	member := runCheckRequest{Report: runReport{Run: storage.Run{Incarnation: 7, Number: 2, ID: 31}}, Control: "a"}
+	clone := runCheckRequest{Report: runReport{Run: storage.Run{Incarnation: 7, Number: 2, ID: 32}}, Control: "b"}
+	listening := map[string]handshake{}
+	m, _ := newMember(nil)
+	m.nodeCtx.Transport = unconnectedTransport{listening: listening}
+	m.nodeCtx.Image().Nodes[3] = &metadata.Node{ID: 3, Incarnation: 7, Control: "a"}
+	expect := func(step string, req runCheckRequest, want runCheckResponse) {
+		t.Helper()
+		got, err := m.checkPeerRun(3, req)
+		want.RunID, want.Responder = req.Report.ID, got.Responder
+		if err != nil || got != want {
+			t.Errorf("%s: got %+v, %v; want %+v", step, got, err, want)
+		}
+	}
+
+	expect("clone before the member", clone, runCheckResponse{Deferred: true})
+
+	listening["a"] = handshake{Node: 3, Incarnation: 7, RunID: member.Report.ID, Control: "a"}
+	expect("member", member, runCheckResponse{})
+	expect("clone after the member", clone, runCheckResponse{Verdict: cloneVerdict{Clone: true, OtherIsMember: true}})
+
+	// The member may have voted before it stopped, so the copy is now a restored snapshot.
+	delete(listening, "a")
+	rolledBack := runCheckResponse{
+		RollbackReason: "the data directory reports run number 2, but run number 2 was already observed",
+	}
+	expect("copy at a new address", clone, rolledBack)
+	clone.Control = "a"
+	expect("copy at the member's address", clone, rolledBack)
+}
+
+// Nodes 1 and 3 have both moved, so each defers the other's run until it has connected to it.
+func TestMovedNodesAcceptEachOther(t *testing.T) {
+	moved := runReport{Run: storage.Run{Incarnation: 7, Number: 2, ID: 31}}
+	m, _ := newMember(runCheckResponse{RunID: 10, Responder: moved, Deferred: true})
+	m.nodeCtx.Image().Nodes[3] = &metadata.Node{ID: 3, Incarnation: 7, Control: "a"}
+
+	if _, err := m.checkRun(3); !errors.Is(err, errRunDeferred) {
+		t.Errorf("check of node 1: got the error %v, want %v", err, errRunDeferred)
+	}
+	if m.runAccepted.Load() {
+		t.Error("the deferred run counts as accepted")
+	}
+
+	resp, err := m.checkPeerRun(3, runCheckRequest{Report: moved, Control: "b"})
+	if err != nil || resp.Deferred {
+		t.Errorf("check of node 3: got %+v, %v; want it accepted", resp, err)
 	}
 }
 

@@ -31,6 +31,12 @@ type runReport struct {
 	InitialVersion uint64 `json:"InitialVersion"` // store version at the start of the run
 }
 
+// runCheckRequest is the request of runCheckRPC.
+type runCheckRequest struct {
+	Report  runReport `json:"Report"`
+	Control string    `json:"Control"` // the caller's advertised control address
+}
+
 // runCheckResponse is the response of runCheckRPC.
 type runCheckResponse struct {
 	RunID          uint64    `json:"RunID"`                    // the run that was checked
@@ -38,6 +44,8 @@ type runCheckResponse struct {
 	Responder      runReport `json:"Responder"`                // the responder's own run
 	// The run of a clone is neither checked nor recorded.
 	Verdict cloneVerdict `json:"Verdict,omitzero"`
+	// Deferred means that the run is neither rejected nor recorded; see checkMovedRun.
+	Deferred bool `json:"Deferred,omitempty"`
 }
 
 // detectRollback returns an error if the report shows a disk that is older than the known run.
@@ -88,6 +96,13 @@ func (r *peerRuns) checkAndRecord(n metadata.NodeID, report runReport) (isNewRun
 
 	r.runs[n] = mergeRun(known, report)
 	return known.ID != report.ID, nil
+}
+
+// check checks a report for rollback without recording it.
+func (r *peerRuns) check(n metadata.NodeID, report runReport) error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return detectRollback(r.runs[n], report)
 }
 
 // isCurrent reports whether runID is the latest accepted run of node n.
@@ -192,25 +207,34 @@ func (m *Manager) RewriteRecord() {
 }
 
 // handleRunCheck serves runCheckRPC.
-func (m *Manager) handleRunCheck(from metadata.NodeID, report runReport, reply func(runCheckResponse, error)) {
-	if !m.nodeCtx.StartTask(func() { reply(m.checkPeerRun(from, report)) }) {
+func (m *Manager) handleRunCheck(from metadata.NodeID, req runCheckRequest, reply func(runCheckResponse, error)) {
+	if !m.nodeCtx.StartTask(func() { reply(m.checkPeerRun(from, req)) }) {
 		reply(runCheckResponse{}, nodectx.ErrStopping)
 	}
 }
 
 // checkPeerRun checks that a peer's disk is neither cloned nor rolled back. It persists a new run
 // before it returns.
-func (m *Manager) checkPeerRun(from metadata.NodeID, report runReport) (runCheckResponse, error) {
-	resp := runCheckResponse{RunID: report.ID, Responder: m.newRunReport()}
+func (m *Manager) checkPeerRun(from metadata.NodeID, req runCheckRequest) (runCheckResponse, error) {
+	resp := runCheckResponse{RunID: req.Report.ID, Responder: m.newRunReport()}
 
 	// If the clone's run were recorded, the member's own run would appear to be rolled back.
-	resp.Verdict = m.detectClone(from, report.Incarnation, report.ID)
-	if resp.Verdict.Clone {
-		m.nodeCtx.Log.Warn("rejected a second process with the data directory of a running peer", "peer", from)
-		return resp, nil
+	resp.Verdict = m.detectClone(from, req.Report.Incarnation, req.Report.ID)
+
+	var isNewRun bool
+	var rollback error
+	switch {
+	case resp.Verdict.Clone:
+	case m.isMovedRun(from, req):
+		resp.Verdict, rollback = m.checkMovedRun(from, req.Report)
+		resp.Deferred = !resp.Verdict.Clone && rollback == nil
+	default:
+		isNewRun, rollback = m.peerRuns.checkAndRecord(from, req.Report)
 	}
 
-	isNewRun, rollback := m.peerRuns.checkAndRecord(from, report)
+	if resp.Verdict.Clone {
+		m.nodeCtx.Log.Warn("rejected a second process with the data directory of a running peer", "peer", from)
+	}
 	if rollback != nil {
 		m.nodeCtx.Log.Error("peer's data directory was rolled back; not exchanging messages with it",
 			"peer", from, "error", rollback)
@@ -230,7 +254,9 @@ func (m *Manager) checkPeerRun(from metadata.NodeID, report runReport) (runCheck
 }
 
 // runCheckRPC requests a rollback check of the caller's disk.
-var runCheckRPC = rpc.Method[runReport, runCheckResponse]{Name: "rollback-check", AllowUnverified: true}
+var runCheckRPC = rpc.Method[runCheckRequest, runCheckResponse]{Name: "rollback-check", AllowUnverified: true}
+
+var errRunDeferred = errors.New("the peer has not connected to this node's new address yet")
 
 // checkRun performs a mutual rollback check with a peer. rollback is the peer's evidence, if any,
 // that the local disk was rolled back. On error, the nodes must not exchange Raft messages yet. If
@@ -239,7 +265,8 @@ func (m *Manager) checkRun(peer metadata.NodeID) (rollback string, err error) {
 	ctx, end := m.handshakeTimeouts.Begin(m.nodeCtx.Context, m.nodeCtx, peer, handshakeTimeout)
 	defer end()
 
-	resp, err := runCheckRPC.Call(ctx, m.nodeCtx.Transport, peer, m.newRunReport())
+	req := runCheckRequest{Report: m.newRunReport(), Control: m.nodeCtx.Registration().Control}
+	resp, err := runCheckRPC.Call(ctx, m.nodeCtx.Transport, peer, req)
 	if err != nil {
 		return "", err
 	}
@@ -256,11 +283,18 @@ func (m *Manager) checkRun(peer metadata.NodeID) (rollback string, err error) {
 		}
 		return "", err
 	}
-	m.runAccepted.Store(true)
+	if !resp.Deferred {
+		m.runAccepted.Store(true)
+	}
 
+	// The responder is recorded even if it defers this run, or two moved nodes would wait for each
+	// other forever.
 	isNewRun, err := m.peerRuns.checkAndRecord(peer, resp.Responder)
 	if err == nil && isNewRun {
 		err = m.updateRecord(func(*storage.Node) {})
+	}
+	if err == nil && resp.Deferred {
+		err = errRunDeferred
 	}
 	return "", err
 }
