@@ -8,6 +8,7 @@ import (
 	"net"
 	"slices"
 	"strconv"
+	"sync/atomic"
 	"syscall"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -32,7 +33,7 @@ type Survey struct {
 
 // SurveyCluster probes all registered nodes concurrently, with the connection settings of client.
 func SurveyCluster(ctx context.Context, client *kgo.Client) (*Survey, error) {
-	described, err := describeCluster(ctx, client)
+	described, err := describeClusterFromAny(ctx, client)
 	if err != nil {
 		return nil, fmt.Errorf("list cluster nodes: %w", err)
 	}
@@ -114,6 +115,34 @@ func describeCluster(ctx context.Context, to kmsg.Requestor) (*kmsg.DescribeClus
 		return nil, err
 	}
 	return response, kerr.ErrorForCode(response.ErrorCode)
+}
+
+// describeClusterFromAny returns the first response of any known broker. The client alone would
+// select one broker, which may accept connections but never respond.
+func describeClusterFromAny(ctx context.Context, client *kgo.Client) (*kmsg.DescribeClusterResponse, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+
+	var first atomic.Pointer[kmsg.DescribeClusterResponse]
+	var wg panics.Group
+	for _, broker := range slices.Concat(client.SeedBrokers(), client.DiscoveredBrokers()) {
+		wg.Go(func() {
+			if response, err := describeCluster(ctx, broker); err == nil {
+				first.CompareAndSwap(nil, response)
+				cancel()
+			}
+		})
+	}
+
+	// This request retries, and supplies the error if no broker responds.
+	response, err := describeCluster(ctx, client)
+	cancel()
+	wg.Wait()
+
+	if direct := first.Load(); direct != nil {
+		return direct, nil
+	}
+	return response, err
 }
 
 // diskWarningPercent is the usage at which a disk is reported as nearly full, if the broker does not
