@@ -36,8 +36,11 @@ func explainNode(ctx context.Context, _ *cli.Session, survey *clusterSurvey, arg
 		return nil, err
 	}
 
+	n, _ = survey.Node(n.ID) // The diagnosis has added the evidence from the status.
 	e := &Explanation{Subject: "node " + arg, Causes: survey.causesOfNode(findings, n.ID)}
 	switch {
+	case n.EmptyDisk:
+		e.Summary = "is running without its data"
 	case n.Connected && n.Responds:
 		e.Summary = "is up"
 	case n.Connected && survey.rejectsClients(n.ID):

@@ -89,8 +89,15 @@ func (s *clusterSurvey) rejectsClients(node int32) bool {
 }
 
 // diagnose returns the findings of the survey. The Kafka protocol does not show a new leader that
-// cannot commit yet, so the status supplies that evidence.
+// cannot commit yet, or a node that runs without its data, so the status supplies that evidence.
 func (s *clusterSurvey) diagnose() []Cause {
+	for i, n := range s.Nodes {
+		if s.hasEmptyDisk(n) {
+			s.Nodes[i].Connected = false
+			s.Nodes[i].EmptyDisk = true
+		}
+	}
+
 	awaited := map[string][]int32{}
 	for _, p := range s.status.Problems {
 		if len(p.AwaitedNodes) > 0 {
@@ -100,8 +107,25 @@ func (s *clusterSurvey) diagnose() []Cause {
 
 	for i, p := range s.Partitions {
 		s.Partitions[i].AwaitedNodes = awaited[p.String()]
+
+		// Metadata responses can still name a connected node as the leader of its lost replicas.
+		if leader, _ := s.Node(p.Leader); leader.EmptyDisk {
+			s.Partitions[i].Leader = -1
+		}
 	}
 	return s.Diagnose()
+}
+
+// hasEmptyDisk reports whether a node runs without its data. Only then does the status count a node
+// as down although all its peers are connected to it.
+func (s *clusterSurvey) hasEmptyDisk(n diagnosis.Node) bool {
+	isDownInStatus := slices.ContainsFunc(s.status.Problems, func(p adminapi.Problem) bool {
+		return p.Node == n.ID && clusterhealth.Kind(p.Kind) == clusterhealth.NodeDown
+	})
+	hasFailedLink := slices.ContainsFunc(s.Nodes, func(peer diagnosis.Node) bool {
+		return slices.Contains(peer.Disconnected, n.ID)
+	})
+	return isDownInStatus && n.Connected && !hasFailedLink && !n.Responds
 }
 
 // causesOfNode returns the causes that concern a node, including its harmless problems.

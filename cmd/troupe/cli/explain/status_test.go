@@ -87,6 +87,25 @@ func TestCausesStartFromStatus(t *testing.T) {
 			findings: []adminapi.Finding{{Code: "node-down", Cause: "node 3 was shut down", Nodes: []int32{3}}},
 			want:     []string{"node 3 was shut down"},
 		},
+		"a connected node runs without its data": {
+			observe: func(s *clusterSurvey) {
+				s.Nodes[2] = diagnosis.Node{ID: 3, Connected: true, ProbeError: "timeout"}
+				s.Partitions[0].Leader = 3
+				s.Partitions[0].Voters = []int32{3}
+			},
+			problems: []adminapi.Problem{{Kind: "node-down", Node: 3}},
+			findings: []adminapi.Finding{{Code: "node-down", Cause: "node 3 has no data", Nodes: []int32{3}}},
+			want:     []string{"node 3 has no data", "partitions have lost quorum and are unavailable: t-0"},
+		},
+		"a failed link is not an empty disk": {
+			observe: func(s *clusterSurvey) {
+				s.Nodes[1].Disconnected = []int32{3}
+				s.Nodes[2] = diagnosis.Node{ID: 3, Connected: true, ProbeError: "timeout"}
+			},
+			problems: []adminapi.Problem{{Kind: "node-down", Node: 3}},
+			findings: []adminapi.Finding{{Code: "node-down", Cause: "node 3 is down", Nodes: []int32{3}}},
+			want:     []string{"node 2 cannot reach node 3", "node 3 is running but does not serve this client"},
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newSurvey()
