@@ -368,12 +368,20 @@ func TestRestoreWithNodeDownRequiresFlag(t *testing.T) {
 	})
 
 	request := backup.RestoreRequest{Selector: backup.Selector{Topic: "t"}, NewName: "copy"}
+	const want = "nodes [1], which are down"
 	for _, request.DryRun = range []bool{true, false} {
-		const want = "nodes [1], which are down"
 		_, err := c.service().Restore(c.ctx, request, new(backup.Tracker))
 		if !strings.Contains(fmt.Sprint(err), want) {
 			t.Fatalf("dry run %t: got error %v, want %q", request.DryRun, err, want)
 		}
+	}
+
+	// Two nodes are up, but a replication factor of 2 is raised to 3.
+	raised := request
+	raised.DryRun = true
+	raised.ReplicationFactor = 2
+	if _, err := c.service().Restore(c.ctx, raised, new(backup.Tracker)); !strings.Contains(fmt.Sprint(err), want) {
+		t.Fatalf("replication factor 2: got error %v, want %q", err, want)
 	}
 
 	request.AllowLaggingReplicas = true

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/troupe-mq/troupe/actors/backup"
 	"github.com/troupe-mq/troupe/actors/replica"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
@@ -21,9 +20,9 @@ const laggingRemedy = "or add --allow-lagging-replicas if every node has the dis
 // nodesUpTimeout is the time for which a plan waits for nodes that have just started to connect.
 const nodesUpTimeout = 5 * time.Second
 
-// checkNodesUp returns an error if the topic needs a replica on a node that is down. It rejects the
-// plan of a restore that checkVotersCaughtUp would stop.
-func (t target) checkNodesUp(topic backup.NewTopic) error {
+// checkNodesUp returns an error if a partition with that many replicas needs a node that is down.
+// It rejects the plan of a restore that checkVotersCaughtUp would stop.
+func (t target) checkNodesUp(replicas int) error {
 	n := t.m.node
 	for {
 		healthChanged := n.LeadersChanged.Changed()
@@ -40,7 +39,7 @@ func (t target) checkNodesUp(topic backup.NewTopic) error {
 				down = append(down, id)
 			}
 		}
-		if eligible-len(down) >= min(topic.ReplicationFactor, eligible) {
+		if eligible-len(down) >= min(replicas, eligible) {
 			return nil
 		}
 

@@ -86,7 +86,9 @@ func (t target) ValidateTopic(topic backup.NewTopic) error {
 	if err := n.Plan(t.m.options.Topics); err != nil || t.allowLagging {
 		return err
 	}
-	return t.checkNodesUp(topic)
+
+	// The plan can raise the requested replication factor from 2 to 3.
+	return t.checkNodesUp(n.Replicas)
 }
 
 func newTopic(t backup.NewTopic) topicadmin.NewTopic {
