@@ -23,6 +23,7 @@ type Admin interface {
 	Topic(ctx context.Context, topic string) ([]ReplicaStatus, error)
 	SetMaintenance(ctx context.Context, id metadata.NodeID, on bool) error
 	Promote(ctx context.Context, topic string, partition int32, node metadata.NodeID) error
+	CheckDecommission(metadata.NodeID) error
 	PlanReplacement(context.Context, metadata.NodeID) (Replacement, error)
 	Replace(context.Context, ReplaceRequest) error
 	PlanRecovery(ctx context.Context, lost []metadata.NodeID) (recovery.Plan, error)

@@ -100,6 +100,9 @@ func (svc *services) IsTopicPending(name string) bool {
 // Alive implements handler.Topology.
 func (svc *services) Alive(id metadata.NodeID) bool { return svc.nodeCtx.Alive(id) }
 
+// IsLiveMember implements handler.Topology.
+func (svc *services) IsLiveMember(id metadata.NodeID) bool { return svc.members.IsLiveMember(id) }
+
 // Health implements handler.Topology.
 func (svc *services) Health() *nodehealth.View { return svc.nodeCtx.Health() }
 

@@ -86,6 +86,46 @@ func RemoveVoter(
 	return withVoters(image, voters), nil
 }
 
+// CheckDecommission returns an error if the cluster cannot continue without node id: too few nodes
+// would remain for the replicas, or the remaining metadata voters would lack a live majority. Raft
+// could neither complete nor cancel a change to such voters. isLive reports whether a node is running
+// with its data. An unknown node passes, because DrainNode rejects it.
+func CheckDecommission(image *metadata.Image, isLive func(metadata.NodeID) bool, id metadata.NodeID) error {
+	if image.Nodes[id] == nil {
+		return nil
+	}
+	if err := image.CheckCapacityWithout(id); err != nil {
+		return err
+	}
+	if image.Meta == nil || image.Nodes[id].State == metadata.Draining {
+		return nil // A repeated request changes nothing.
+	}
+
+	// Images are shared and immutable, so change copies.
+	draining := *image.Nodes[id]
+	draining.State = metadata.Draining
+	changed := *image
+	changed.Nodes = maps.Clone(image.Nodes)
+	changed.Nodes[id] = &draining
+
+	down := map[metadata.NodeID]bool{}
+	for n := range image.Nodes {
+		if n != id && !isLive(n) {
+			down[n] = true
+		}
+	}
+
+	voters := chooseVotersFrom(&changed, image.Meta.VoterNodes(), isLive)
+	voters = slices.DeleteFunc(voters, func(n metadata.NodeID) bool { return n == id })
+	if len(down) == 0 || hasAvailableQuorum(image, down, voters) {
+		return nil
+	}
+	return protocol.Errorf(kerr.InvalidRequest,
+		"cannot decommission node %d: the remaining metadata voters %v would have no quorum, because nodes %v "+
+			"are down; check the node ID in troupe cluster status, or first start, replace or decommission "+
+			"the nodes that are down", id, voters, slices.Sorted(maps.Keys(down)))
+}
+
 // chooseVotersFrom returns the voters that the planner would select if the given nodes were the
 // current voters.
 func chooseVotersFrom(

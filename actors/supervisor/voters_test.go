@@ -114,6 +114,37 @@ func TestAddVoterReplacesDrainingNode(t *testing.T) {
 	}
 }
 
+func TestDecommissionRequiresLiveMetadataMajority(t *testing.T) {
+	for _, tc := range []struct {
+		name         string
+		nodes        int
+		down         []metadata.NodeID
+		remove       metadata.NodeID
+		wantRejected bool
+	}{
+		{name: "all nodes are up", nodes: 3, remove: 2},
+		{name: "no node would remain", nodes: 1, remove: 1, wantRejected: true},
+		{name: "another voter is down", nodes: 3, down: []metadata.NodeID{3}, remove: 2, wantRejected: true},
+		{name: "the node itself is down", nodes: 3, down: []metadata.NodeID{3}, remove: 3},
+		{name: "a learner takes over", nodes: 4, down: []metadata.NodeID{3}, remove: 2},
+		{name: "the learner is down too", nodes: 4, down: []metadata.NodeID{3, 4}, remove: 2, wantRejected: true},
+		{name: "one of two dead nodes", nodes: 5, down: []metadata.NodeID{1, 2}, remove: 1},
+		{name: "five voters shrink to three", nodes: 5, down: []metadata.NodeID{1, 2}, remove: 5, wantRejected: true},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			h := newTestCluster(t, testNodes(tc.nodes, 0)...)
+			h.convergeMetadataVoters()
+			isLive := func(id metadata.NodeID) bool { return !slices.Contains(tc.down, id) }
+
+			err := CheckDecommission(h.image(), isLive, tc.remove)
+
+			if rejected := err != nil; rejected != tc.wantRejected {
+				t.Errorf("got error %v, want a rejection: %t", err, tc.wantRejected)
+			}
+		})
+	}
+}
+
 // setRacks registers node i+1 again, in the rack named by the character racks[i].
 func (tc *testCluster) setRacks(racks string) {
 	for i, rack := range racks {

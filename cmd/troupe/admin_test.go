@@ -133,6 +133,13 @@ func (f *fakeCluster) SubmitAdminCommand(_ context.Context, c metadata.Command) 
 	return nil
 }
 
+func (f *fakeCluster) CheckDecommission(n metadata.NodeID) error {
+	if n == 4 {
+		return protocol.Errorf(kerr.InvalidRequest, "the remaining voters would have no quorum")
+	}
+	return nil
+}
+
 func (f *fakeCluster) PlanReplacement(_ context.Context, n metadata.NodeID) (node.Replacement, error) {
 	switch n {
 	case 7:
@@ -205,6 +212,23 @@ func TestConfirmTimesOutOnIdlePipe(t *testing.T) {
 	c.SetOut(io.Discard)
 	if err := confirmDataLoss(c, "Type %q"); !errors.Is(err, errNoConfirmation) {
 		t.Error(err)
+	}
+}
+
+func TestDecommissionIsCheckedByServer(t *testing.T) {
+	s := &fakeCluster{}
+	for _, flag := range []string{"--dry-run", "--yes"} {
+		_, err := runAdmin(t, s, "cluster", "decommission", "4", flag)
+		if want := "no quorum"; !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("%s: got error %v, want %q", flag, err, want)
+		}
+	}
+	if len(s.requests) > 0 {
+		t.Errorf("got requests %v, want none", s.requests)
+	}
+
+	if _, err := runAdmin(t, s, "cluster", "decommission", "4", "--cancel"); err != nil {
+		t.Errorf("--cancel: got error %v, want success", err)
 	}
 }
 

@@ -33,7 +33,7 @@ func TestClusterCommandsChangeNothingWithoutApproval(t *testing.T) {
 	for line, wantErr := range map[string]string{
 		"decommission 8":                 "rerun with --yes",
 		"decommission 8 --yes --dry-run": "",
-		"decommission 7 --dry-run":       "add a node first",
+		"decommission 4 --dry-run":       "no quorum",
 		"decommission 3 --dry-run":       "does not exist",
 		"replace 8":                      "rerun with --yes",
 		"replace 7 --yes":                "--accept-data-loss",

@@ -89,6 +89,8 @@ type MetadataStore interface {
 type Topology interface {
 	// Alive reports whether node n is considered live. The local node is always live.
 	Alive(n metadata.NodeID) bool
+	// IsLiveMember is like Alive, but also requires that the node runs with its registered disk.
+	IsLiveMember(n metadata.NodeID) bool
 	// Health returns the health of all nodes. It is never nil.
 	Health() *nodehealth.View
 	// Leadership returns the leader and ISR of a Raft group.

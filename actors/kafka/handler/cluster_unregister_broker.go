@@ -1,9 +1,12 @@
 package handler
 
 import (
+	"context"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/troupe-mq/troupe/actors/supervisor"
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
@@ -21,20 +24,25 @@ func unregisterBroker(c *Call) {
 		ctx, cancel := c.contextWithTimeout(unregisterTimeoutMS)
 		defer cancel()
 
-		var err error
-		if rejected := c.authorizeAlterAndSync(ctx); rejected != nil {
-			err = rejected
-		} else if c.Cluster.Image().Nodes[metadata.NodeID(request.BrokerID)] == nil {
-			err = protocol.Errorf(kerr.BrokerIDNotRegistered, "Broker ID %d is not currently registered",
-				request.BrokerID)
-		} else {
-			err = submitCommand(ctx, c.Cluster, metadata.Command{
-				DrainNode: &metadata.DrainNode{Node: metadata.NodeID(request.BrokerID)},
-			})
-		}
-
+		err := c.decommission(ctx, metadata.NodeID(request.BrokerID))
 		r.ErrorCode = protocol.Code(err)
 		r.ErrorMessage = protocol.Detail(err)
 		c.Respond(r)
 	})
+}
+
+// decommission authorizes, checks and starts the decommission of a node.
+func (c *Call) decommission(ctx context.Context, id metadata.NodeID) error {
+	if rejected := c.authorizeAlterAndSync(ctx); rejected != nil {
+		return rejected
+	}
+
+	image := c.Cluster.Image()
+	if image.Nodes[id] == nil {
+		return protocol.Errorf(kerr.BrokerIDNotRegistered, "Broker ID %d is not currently registered", id)
+	}
+	if err := supervisor.CheckDecommission(image, c.Cluster.IsLiveMember, id); err != nil {
+		return err
+	}
+	return submitCommand(ctx, c.Cluster, metadata.Command{DrainNode: &metadata.DrainNode{Node: id}})
 }

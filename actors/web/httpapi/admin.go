@@ -34,6 +34,7 @@ type ClusterAdmin interface {
 	Promote(ctx context.Context, topic string, partition int32, node metadata.NodeID) error
 	Cluster(context.Context) (node.ClusterStatus, error)
 	SubmitAdminCommand(context.Context, metadata.Command) error
+	CheckDecommission(metadata.NodeID) error
 	PlanReplacement(context.Context, metadata.NodeID) (node.Replacement, error)
 	Replace(context.Context, node.ReplaceRequest) error
 }
@@ -187,6 +188,11 @@ func registerMembershipRoutes(m *httplimit.Mux, n ClusterAdmin, g *httpauth.Gate
 			}
 
 			drain := &metadata.DrainNode{Node: id, Cancel: r.FormValue("cancel") == "true"}
+			if !drain.Cancel {
+				if err := n.CheckDecommission(id); err != nil {
+					return nil, err
+				}
+			}
 			return struct{}{}, n.SubmitAdminCommand(ctx, metadata.Command{DrainNode: drain})
 		})))
 }
@@ -230,6 +236,10 @@ func registerDecommissionPlanRoute(m *httplimit.Mux, n ClusterAdmin, g *httpauth
 			if err != nil {
 				return nil, err
 			}
+
+			if err := n.CheckDecommission(id); err != nil {
+				return nil, err
+			}
 			return planDecommission(n.Image(), id)
 		})))
 }
@@ -238,9 +248,6 @@ func planDecommission(image *metadata.Image, id metadata.NodeID) (adminapi.Decom
 	plan := adminapi.DecommissionPlan{ClusterID: image.ClusterID}
 	if image.Nodes[id] == nil {
 		return plan, badRequest(fmt.Sprintf("node %d does not exist in the cluster", id))
-	}
-	if err := image.CheckCapacityWithout(id); err != nil {
-		return plan, err
 	}
 
 	for _, topic := range image.Topics {

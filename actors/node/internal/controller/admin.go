@@ -64,3 +64,13 @@ func (ctl *Controller) awaitMetaLeader(ctx context.Context) error {
 func (ctl *Controller) SetMaintenance(ctx context.Context, id metadata.NodeID, on bool) error {
 	return ctl.Metadata.Commit(ctx, metadata.Command{SetMaintenance: &metadata.SetMaintenance{Node: id, On: on}})
 }
+
+// CheckDecommission returns an error if the cluster cannot continue without the node. Like the
+// decommission, it requires a metadata quorum.
+func (ctl *Controller) CheckDecommission(id metadata.NodeID) error {
+	// A lagging image could omit another node's decommission.
+	if err := ctl.Metadata.Sync(); err != nil {
+		return fmt.Errorf("check the decommission of node %d: %w", id, err)
+	}
+	return supervisor.CheckDecommission(ctl.nodeCtx.Image(), ctl.Membership.IsLiveMember, id)
+}
