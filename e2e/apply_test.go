@@ -84,6 +84,7 @@ func TestApplyAtServerStartupExitsOrReportsRejection(t *testing.T) {
 	writeApplyFile(t, dir, "topics: [{name: orders, replicas: 3}]\n"+acl)
 	server := startProcess(t, dir, args...)
 	awaitStatus(t, port, "rejecting-clients", "cannot apply apply.yaml")
+	awaitStatus(t, port, "rejecting-clients", "run troupe apply -f FILE")
 	startProcess(t, dir, "cluster", "ready", "-b", address).waitExit(1)
 	if strings.Contains(server.output(), "ready for clients") {
 		t.Error("the node announced readiness before it applied the file")

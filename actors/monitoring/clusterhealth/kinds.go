@@ -140,8 +140,9 @@ var kinds = []kindInfo{
 	{
 		kind: RejectingClients, severity: Critical, label: "rejecting clients",
 		reported: true, unready: true,
-		cause:  "a node rejects clients",
-		remedy: "correct the reported startup file or truststore; if the node is still starting, check its log",
+		cause: "a node rejects clients",
+		remedy: "correct the reported startup file or truststore; if the cluster differs from a correct file, run " +
+			"troupe apply -f FILE against another node; if the node is still starting, check its log",
 	},
 	{
 		kind: ReadFailing, severity: Critical, label: "disk reads failing",
@@ -205,7 +206,7 @@ var kinds = []kindInfo{
 		harmless: true, reported: true,
 		cause: "a node serves clients, but cannot apply its startup file",
 		remedy: "correct the file, which the node rereads within 15 seconds, or restart with the reported " +
-			"--apply-allow",
+			"--apply-allow; if the cluster differs from a correct file, run troupe apply -f FILE",
 	},
 	{
 		kind: PoolNearlyFull, severity: Warning, label: "resource pool nearly full",
