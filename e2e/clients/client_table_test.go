@@ -48,7 +48,7 @@ var standaloneTests = map[string]coverage{
 var otherTests = []string{
 	"TestClients", "TestLogins", "TestScenarios", "TestExamples", "TestClientTableUpToDate",
 	"TestKafkaMigration", "TestKafkaMigrationInStages", "TestKafkaMigrationUnderLoad", "TestRecoveryMatrix",
-	"TestMigrationFromKarapace", "TestSchemaRoundTrip", "TestSerializers",
+	"TestMigrationFromKarapace", "TestSchemaRoundTrip", "TestSerializers", "TestContinuity",
 }
 
 // TestClientTableUpToDate compares docs/reference/compatibility.md with the test definitions. The
