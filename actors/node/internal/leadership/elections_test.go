@@ -163,3 +163,23 @@ func TestAwaitElectionEnds(t *testing.T) {
 		})
 	}
 }
+
+// Two nodes that are cut off from the majority must not send their clients to each other.
+func TestIsolatedLeaderCountsOnlyWithLiveMajority(t *testing.T) {
+	isolated := nodehealth.Status{State: nodehealth.Isolated}
+	down := nodehealth.Status{State: nodehealth.Down}
+	f := newElectionFixture(t)
+	f.announce(2, f.epoch)
+
+	f.setHealth(nodeStatuses{2: isolated, 3: down})
+	if !f.LeaderOf(f.group).Known {
+		t.Error("with two of three voters alive: got no leader, want node 2")
+	}
+
+	// The local node is the only live voter besides the leader, and five voters need three.
+	p := f.nodeCtx.Image().RaftGroup(f.group)
+	p.Replicas = testAssignment(1, 2, 3, 4, 5).Replicas
+	if got := f.LeaderOf(f.group); got.Known {
+		t.Errorf("with two of five voters alive: got leader %d, want none", got.Node)
+	}
+}
