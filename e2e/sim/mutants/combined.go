@@ -7,7 +7,7 @@ var combinedMutants = []Mutant{
 		Description: "a copy of a cluster's disks deletes and supersedes the original's objects",
 		Scenario:    "combined",
 		MaxSeeds:    40,
-		KnownSeed:   9,
+		KnownSeed:   1,
 		Patches: []Patch{{
 			File: "actors/tiering/owner.go",
 			Old:  `c := comparison{claim: o.cluster.Image().Bucket.Claim, stored: stored}`,
@@ -35,7 +35,7 @@ var combinedMutants = []Mutant{
 		Description: "compaction starts after 64 KiB, regardless of segment.bytes",
 		Scenario:    "combined",
 		MaxSeeds:    60,
-		KnownSeed:   6,
+		KnownSeed:   2,
 		Patches: []Patch{{
 			File: "raft/partition/plan.go",
 			Old:  `maxAge := min(policy.SegmentMS, policy.MaxLagMS)`,
@@ -51,7 +51,7 @@ var combinedMutants = []Mutant{
 		Description: "a restore point contains changes that are later than its time",
 		Scenario:    "combined",
 		MaxSeeds:    120,
-		KnownSeed:   9,
+		KnownSeed:   4,
 		Patches: []Patch{{
 			File: "actors/backup/writer.go",
 			Old:  `p.PointInfo = newPointInfo(p.ClusterID, p.Sequence, w.Runtime.Now().Add(time.Millisecond-1))`,
@@ -109,7 +109,7 @@ var combinedMutants = []Mutant{
 		Description: "a mirror assumes that its source retains tombstones and markers for a minute",
 		Scenario:    "combined",
 		MaxSeeds:    200,
-		KnownSeed:   1,
+		KnownSeed:   35,
 		Patches: []Patch{{
 			File: "actors/mirror/gaps.go",
 			Old:  `lag := now - t.syncedAt`,
@@ -125,7 +125,7 @@ var combinedMutants = []Mutant{
 		Description: "a promotion does not copy the start offsets of share groups",
 		Scenario:    "combined",
 		MaxSeeds:    40,
-		KnownSeed:   7,
+		KnownSeed:   8,
 		Patches: []Patch{{
 			File: "actors/mirror/shares.go",
 			Old:  `g.Share && g.Err == nil`,

@@ -27,7 +27,7 @@ var groupMutants = []Mutant{
 		Description: "the coordinator acknowledges an offset commit before it is durable",
 		Scenario:    "many-groups",
 		MaxSeeds:    24,
-		KnownSeed:   0,
+		KnownSeed:   3,
 		Patches: []Patch{{
 			File: "protocol/coordination/group/offsets/commit.go",
 			Old: `

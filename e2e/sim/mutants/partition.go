@@ -6,7 +6,7 @@ var partitionMutants = []Mutant{
 		Name:        "truncated-offsets-retained",
 		Description: "the state machine still counts the offsets of truncated entries",
 		MaxSeeds:    140,
-		KnownSeed:   0,
+		KnownSeed:   10,
 		Patches: []Patch{{
 			File: "raft/partition/partition.go",
 			Old:  `for n := len(p.tail); n > 0 && p.tail[n-1].index >= from; n = len(p.tail) {`,
@@ -52,7 +52,7 @@ var partitionMutants = []Mutant{
 		Name:        "snapshot-loses-producers",
 		Description: "restoring a checkpoint discards producer state",
 		MaxSeeds:    100,
-		KnownSeed:   10,
+		KnownSeed:   12,
 		Patches: []Patch{{
 			File: "raft/partition/snapshot.go",
 			Old:  `p.segments = readSegmentIndex(r)`,
@@ -131,7 +131,7 @@ var partitionMutants = []Mutant{
 		Description: "compaction removes an empty final batch, so consumers never reach the log end",
 		Scenario:    "compaction",
 		MaxSeeds:    48,
-		KnownSeed:   13,
+		KnownSeed:   3,
 		Patches: []Patch{{
 			File: "raft/partition/compactor.go",
 			Old:  `if c.emptyTail != nil {`,
@@ -209,7 +209,7 @@ var partitionMutants = []Mutant{
 		Name:        "trimmed-epoch-unknown",
 		Description: "a trimmed leader epoch is reported as unknown, which Java consumers treat as truncation",
 		MaxSeeds:    40,
-		KnownSeed:   23,
+		KnownSeed:   1,
 		Patches: []Patch{{
 			File: "raft/partition/epochs.go",
 			Old: `

@@ -54,7 +54,7 @@ var shareMutants = []Mutant{
 		Description: "a new leader archives pending dead-letter records without writing them",
 		Scenario:    "shares",
 		MaxSeeds:    40,
-		KnownSeed:   12,
+		KnownSeed:   0,
 		Patches: []Patch{{
 			File: "protocol/sharedelivery/partition.go",
 			Old: `
@@ -77,7 +77,7 @@ var shareMutants = []Mutant{
 		Description: "a dead-letter record is written before the Archiving state is durable",
 		Scenario:    "shares",
 		MaxSeeds:    90,
-		KnownSeed:   10,
+		KnownSeed:   0,
 		Patches: []Patch{{
 			File: "protocol/sharedelivery/dead_letter.go",
 			Old:  `if r := &p.runs[i]; r.State == Archiving && r.deadLetter.stage == stageReady {`,
