@@ -70,7 +70,8 @@ func TestLoopbackListenerDoesNotOpenHTTPToRemoteCallers(t *testing.T) {
 	}
 }
 
-// Migrated Kafka configurations often have a private PLAINTEXT listener with an anonymous super user.
+// Migrated Kafka configurations often have a private PLAINTEXT listener with an anonymous super
+// user.
 func TestPrivateListenerDoesNotOpenHTTPToRemoteCallers(t *testing.T) {
 	for _, c := range []struct {
 		name           string

@@ -68,8 +68,8 @@ type Config struct {
 	// endpoints except the health checks require authentication, even from the local machine.
 	AdminToken string
 	// AllowAnonymousHTTP accepts anonymous HTTP requests from other machines if any of the Listeners
-	// accepts anonymous clients, like http.allow.anonymous. By default, all of them must do so, and one
-	// must be externally reachable.
+	// accepts anonymous clients, like http.allow.anonymous. By default, all of them must do so,
+	// and one must be externally reachable.
 	AllowAnonymousHTTP bool
 	// Prometheus is the base URL of the server that the console queries for its dashboards. User
 	// information is sent as basic authentication. If nil, the console has only its built-in charts.

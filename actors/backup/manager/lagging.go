@@ -13,7 +13,8 @@ import (
 
 // A node's free space reflects only the records that it has received. If a restore ran ahead of a
 // replica, its disk checks would pass, and the replica could fill its disk while it catches up. A
-// restore therefore proceeds at the pace of its slowest voter, unless the operator allows otherwise.
+// restore therefore proceeds at the pace of its slowest voter, unless the operator allows
+// otherwise.
 
 const laggingRemedy = "or add --allow-lagging-replicas if every node has the disk space for the restored records"
 
@@ -51,8 +52,8 @@ func (t target) checkNodesUp(replicas int) error {
 	}
 }
 
-// checkVotersCaughtUp returns a transient error if a voter of p lacks committed records according to
-// the leader's view. A lost replica is exempt, because its disk receives no more records.
+// checkVotersCaughtUp returns a transient error if a voter of p lacks committed records according
+// to the leader's view. A lost replica is exempt, because its disk receives no more records.
 func (m *Manager) checkVotersCaughtUp(ctx context.Context, p *metadata.Partition, leader *replica.View) error {
 	image := m.node.Image()
 	for _, r := range p.CurrentVoters() {

@@ -94,7 +94,8 @@ func (l Listeners) Check(o authn.Options, remedies Remedies) (result Result, err
 const warningRemedy = ": create certificates with 'troupe tls init' and 'troupe tls node', " +
 	"or set security.insecure (Config.Insecure in an embedded broker) to true if this is intended"
 
-// isSecured reports whether the configuration restricts access by any means that a peer would bypass.
+// isSecured reports whether the configuration restricts access by any means that a peer would
+// bypass.
 func (l Listeners) isSecured(s *authn.Security, settings map[string]string) bool {
 	authenticatesClients := slices.ContainsFunc(l.Clients, func(c Listener) bool {
 		return s.Listener(c.Name).RequiresAuthentication()
