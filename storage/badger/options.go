@@ -41,6 +41,9 @@ type Options struct {
 	// MergeDelay is the minimum age at which small packs are merged into full packs. It defaults to one
 	// minute.
 	MergeDelay time.Duration
+	// MaxIODepth is the number of outstanding background requests that a fast disk can reach. It
+	// defaults to iosched.Depth.
+	MaxIODepth int
 	// ReadRetryDelay is the time for which Open waits after a read error. It defaults to
 	// storage.ReadRetryDelay.
 	ReadRetryDelay time.Duration

@@ -257,7 +257,7 @@ func (o *Options) load(floor *floorFile, recorded floorState) (*Store, error) {
 		options:           *o,
 		log:               log,
 		db:                db,
-		io:                new(iosched.Scheduler),
+		io:                &iosched.Scheduler{MaxDepth: o.MaxIODepth},
 		version:           db.MaxVersion(),
 		repairs:           repairs,
 		space:             spaceState{guard: log.guard},

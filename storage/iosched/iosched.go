@@ -6,7 +6,10 @@
 // round-robin order, and each class in FIFO order, so no caller starves.
 package iosched
 
-import "sync"
+import (
+	"sync"
+	"time"
+)
 
 // Class identifies the purpose of an I/O operation.
 type Class uint8
@@ -23,8 +26,8 @@ const (
 )
 
 const (
-	// Depth is the maximum number of outstanding background requests. It saturates a volume with 3,000
-	// IOPS and 2 ms of latency, which completes this many requests within 3 ms.
+	// Depth is the initial and lowest limit on outstanding background requests. It saturates a volume
+	// with 3,000 IOPS and 2 ms of latency, which completes this many requests within 3 ms.
 	Depth = 8
 	// RequestBytes is the size of one request. Network volumes split larger operations at this size.
 	RequestBytes = 256 << 10
@@ -36,10 +39,17 @@ const (
 // Scheduler admits I/O operations. It is safe for concurrent use. The zero value is ready to use,
 // and a nil Scheduler admits every operation immediately.
 type Scheduler struct {
+	// MaxDepth, if set before the first use, lets the limit rise above Depth on a fast disk.
+	MaxDepth int
+
 	mu     sync.Mutex
 	stats  Stats
 	queues [classCount][]waiter
 	next   Class // first class to consider for admission
+
+	extraDepth  int // current limit minus Depth
+	sample      sample
+	sampleStart time.Time
 }
 
 // Stats is a snapshot of a Scheduler's counters.
@@ -58,6 +68,7 @@ type waiter struct {
 type Grant struct {
 	scheduler *Scheduler
 	requests  int
+	admitted  time.Time // zero if the depth is fixed
 }
 
 func requestsFor(bytes int) int {
@@ -80,25 +91,24 @@ func (s *Scheduler) Acquire(class Class, bytes int) Grant {
 		return Grant{}
 	}
 
-	grant := Grant{scheduler: s, requests: requestsFor(bytes)}
+	requests := requestsFor(bytes)
 	s.mu.Lock()
-	if s.isAvailableLocked(grant.requests) {
-		s.admitLocked(class, grant.requests)
+	if s.tryAdmitLocked(class, requests) {
 		s.mu.Unlock()
-		return grant
+		return s.newGrant(requests)
 	}
 
 	admitted := make(chan struct{})
-	s.queues[class] = append(s.queues[class], waiter{requests: grant.requests, admitted: admitted})
+	s.queues[class] = append(s.queues[class], waiter{requests: requests, admitted: admitted})
 	s.stats.Waiting++
 	s.mu.Unlock()
 
 	<-admitted
-	return grant
+	return s.newGrant(requests)
 }
 
 // TryAcquire is like Acquire for optional I/O, such as prefetching. It fails, in any class, if the
-// operation would exceed Depth or overtake a waiting caller. The caller may hold other grants.
+// operation would exceed the limit or overtake a waiting caller. The caller may hold other grants.
 func (s *Scheduler) TryAcquire(class Class, bytes int) (grant Grant, ok bool) {
 	if s == nil {
 		return Grant{}, true
@@ -108,11 +118,18 @@ func (s *Scheduler) TryAcquire(class Class, bytes int) (grant Grant, ok bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
-	if !s.isAvailableLocked(requests) {
+	if !s.tryAdmitLocked(class, requests) {
 		return Grant{}, false
 	}
-	s.admitLocked(class, requests)
-	return Grant{scheduler: s, requests: requests}, true
+	return s.newGrant(requests), true
+}
+
+func (s *Scheduler) newGrant(requests int) Grant {
+	grant := Grant{scheduler: s, requests: requests}
+	if s.isAdaptive() {
+		grant.admitted = time.Now()
+	}
+	return grant
 }
 
 // Release ends the operation. It must be called once.
@@ -125,6 +142,10 @@ func (g Grant) Release() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.stats.Outstanding -= g.requests
+	if s.isAdaptive() {
+		s.sample.addCompletion(time.Since(g.admitted))
+		s.adaptLocked()
+	}
 
 	for ; s.stats.Waiting > 0; s.next = (s.next + 1) % classCount {
 		queue := s.queues[s.next]
@@ -133,7 +154,7 @@ func (g Grant) Release() {
 		}
 
 		// The class remains next. If smaller operations could overtake this one, it might never fit.
-		if s.stats.Outstanding+queue[0].requests > Depth {
+		if !s.fitsLocked(queue[0].requests) {
 			return
 		}
 
@@ -144,8 +165,22 @@ func (g Grant) Release() {
 	}
 }
 
-func (s *Scheduler) isAvailableLocked(requests int) bool {
-	return s.stats.Waiting == 0 && s.stats.Outstanding+requests <= Depth
+// tryAdmitLocked admits an operation if it fits and overtakes no waiting caller.
+func (s *Scheduler) tryAdmitLocked(class Class, requests int) bool {
+	if s.isAdaptive() {
+		s.adaptLocked()
+	}
+
+	if s.stats.Waiting > 0 || !s.fitsLocked(requests) {
+		s.sample.wasFull = true
+		return false
+	}
+	s.admitLocked(class, requests)
+	return true
+}
+
+func (s *Scheduler) fitsLocked(requests int) bool {
+	return s.stats.Outstanding+requests <= Depth+s.extraDepth
 }
 
 func (s *Scheduler) admitLocked(class Class, requests int) {
