@@ -27,6 +27,9 @@ type Compactor struct {
 	Runtime actors.Runtime
 	Stop    <-chan struct{}    // aborts the compaction and discards its progress
 	Limiter *ratelimit.Limiter // limits I/O throughput; nil means unlimited
+	// AppendSlot, if set, is held while an entry is in flight. Compactions that share it queue no
+	// more data on the disks and links than a single compaction.
+	AppendSlot actors.Semaphore
 	// ShouldContinue, if set, is polled during compaction. It returns false to abort after a topic
 	// policy change.
 	ShouldContinue func() bool
@@ -181,6 +184,14 @@ func (r *compactionRun) checkAborted() error {
 
 // appendEntry proposes a compaction entry and waits until it is applied.
 func (r *compactionRun) appendEntry(entry []byte) error {
+	// The wait comes first, because it would make the following checks stale.
+	if r.AppendSlot != nil {
+		if r.Runtime.Wait(actors.Forever, r.AppendSlot, r.Stop) != 0 {
+			return errStopping
+		}
+		defer r.AppendSlot.Release()
+	}
+
 	if r.SyncMetadata != nil {
 		if err := r.SyncMetadata(); err != nil {
 			return err

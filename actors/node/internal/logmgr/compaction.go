@@ -5,6 +5,8 @@ import (
 	"errors"
 	"math"
 	"slices"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/troupe-mq/troupe/actors"
@@ -32,11 +34,16 @@ func newCompactionLimiter(settings nodectx.Settings) *ratelimit.Limiter {
 	return ratelimit.New(settings("log.cleaner.io.max.bytes.per.second").Float())
 }
 
-// compactionWorker compacts logs sequentially.
+// compactionWorker runs the compaction passes over either the internal or the user topics. A pass
+// visits each partition once and passes do not overlap, so a partition has at most one compaction.
 type compactionWorker struct {
 	*Manager
-	internal bool // selects internal topics instead of user topics
-	limiter  *ratelimit.Limiter
+	internal    bool // selects internal topics instead of user topics
+	concurrency int  // maximum number of concurrent compactions
+	limiter     *ratelimit.Limiter
+	appendSlot  actors.Semaphore // nil without concurrency
+
+	mu       sync.Mutex
 	deferred map[storage.RaftGroupID]deferredCompaction
 }
 
@@ -47,12 +54,18 @@ type deferredCompaction struct {
 }
 
 func (mgr *Manager) newCompactionWorker(internal bool, limiter *ratelimit.Limiter) *compactionWorker {
-	return &compactionWorker{
-		Manager:  mgr,
-		internal: internal,
-		limiter:  limiter,
-		deferred: map[storage.RaftGroupID]deferredCompaction{},
+	c := &compactionWorker{
+		Manager:     mgr,
+		internal:    internal,
+		concurrency: 1,
+		limiter:     limiter,
+		deferred:    map[storage.RaftGroupID]deferredCompaction{},
 	}
+	if !internal && mgr.MaxUserCompactions > 1 {
+		c.concurrency = mgr.MaxUserCompactions
+		c.appendSlot = actors.NewSemaphore()
+	}
+	return c
 }
 
 func (c *compactionWorker) run() {
@@ -69,20 +82,51 @@ func (c *compactionWorker) run() {
 }
 
 // runPass calls compact for each of the worker's partitions, and records the result for status.
-// compact returns the reason why the partition's compaction is suspended, or "".
+// compact returns the reason why the partition's compaction is suspended, or "". It must be safe
+// for concurrent use.
 func (c *compactionWorker) runPass(compact func(*metadata.Partition, *replica.Ref, *metadata.Topic) string) {
-	var skipped []clusterhealth.Suspension
 	c.suspended.beginPass(c.internal, c.nodeCtx.Now())
-	c.forEachLedPartition(func(p *metadata.Partition, ref *replica.Ref, t *metadata.Topic) {
-		if !t.Settings().Policy.Compact || t.Internal != c.internal || c.nodeCtx.Stopped() {
-			return
+
+	refs := c.Replicas.All()
+	reasons := make([]string, len(refs))
+	visit := func(i int) {
+		p, t := c.ledPartition(refs[i])
+		isSelected := p != nil && t.Settings().Policy.Compact && t.Internal == c.internal
+		if isSelected && !c.nodeCtx.Stopped() {
+			reasons[i] = compact(p, refs[i], t)
 		}
-		if reason := compact(p, ref, t); reason != "" {
+	}
+	c.visitConcurrently(len(refs), visit)
+
+	var skipped []clusterhealth.Suspension
+	for i, ref := range refs {
+		// A log that fits on disk only by itself could lose to its competitors in every pass.
+		if reasons[i] == reasonNoSpace && c.concurrency > 1 {
+			visit(i)
+		}
+		if reasons[i] != "" {
 			skipped = append(skipped,
-				clusterhealth.Suspension{RaftGroup: p.RaftGroup, Work: "compaction", Detail: reason})
+				clusterhealth.Suspension{RaftGroup: ref.RaftGroup, Work: "compaction", Detail: reasons[i]})
 		}
-	})
+	}
 	c.suspended.endPass(c.internal, skipped)
+}
+
+// visitConcurrently calls visit for 0 through n-1, within the worker's concurrency, and waits for
+// all calls to return. Unlike in actors.RunInBatches, a long call does not delay the later calls.
+func (c *compactionWorker) visitConcurrently(n int, visit func(i int)) {
+	var claimed atomic.Int64
+	visitUnclaimed := func() {
+		for count := int(claimed.Add(1)); count <= n; count = int(claimed.Add(1)) {
+			visit(count - 1)
+		}
+	}
+
+	if c.concurrency == 1 {
+		visitUnclaimed()
+		return
+	}
+	actors.RunConcurrently(c.nodeCtx, slices.Repeat([]func(){visitUnclaimed}, c.concurrency)...)
 }
 
 func (c *compactionWorker) skipAll(reason string) {
@@ -192,6 +236,7 @@ func (c *compactionWorker) compactPartition(
 		Runtime:      c.nodeCtx,
 		Stop:         c.nodeCtx.Stopping,
 		Limiter:      c.limiter,
+		AppendSlot:   c.appendSlot,
 		SyncMetadata: c.Metadata.Sync,
 		ShouldContinue: func() bool {
 			if !c.internal { // a longer log would slow coordinator failover
@@ -202,11 +247,14 @@ func (c *compactionWorker) compactPartition(
 		HasSpace: func(remaining int64, started bool) bool { return c.reserveSpace(ref, remaining, started) },
 
 		ScratchDir:      c.ScratchDir,
-		HasScratchSpace: func(bytes int64) bool { return c.hasSpaceFor(ref, bytes, false) },
+		HasScratchSpace: c.newScratchReserver(ref),
 	}
 	read, kept, err := compactor.Compact(ref, result)
 	c.releaseSpace(ref.RaftGroup)
 	elapsed := c.nodeCtx.Now().Sub(begin)
+
+	c.mu.Lock()
+	defer c.mu.Unlock()
 	delete(c.deferred, ref.RaftGroup)
 
 	var spaceErr *replica.InsufficientSpaceError
@@ -232,7 +280,9 @@ func (c *compactionWorker) compactPartition(
 // stillLacksSpace reports whether a similar compaction was deferred and still does not fit. This
 // avoids rereading the whole log to compute the output size.
 func (c *compactionWorker) stillLacksSpace(ref *replica.Ref, next partition.CompactionPlan) bool {
+	c.mu.Lock()
 	last, ok := c.deferred[ref.RaftGroup]
+	c.mu.Unlock()
 	if !ok {
 		return false
 	}

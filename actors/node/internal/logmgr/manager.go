@@ -46,6 +46,8 @@ type Options struct {
 	Scrub             ScrubConfig
 	ErasureDeadline   time.Duration // see DiskConfig
 	MaxCompactionKeys int           // capacity of the compaction key map; 0 selects the partition's limit
+	// MaxUserCompactions limits the concurrent compactions of user topics. Zero selects 1.
+	MaxUserCompactions int
 }
 
 // Manager runs retention, log compaction and scrubbing. It is safe for concurrent use.

@@ -125,6 +125,19 @@ func (mgr *Manager) reserveSpace(ref *replica.Ref, remaining int64, started bool
 	return true
 }
 
+// newScratchReserver returns a replica.Compactor's HasScratchSpace function. It reserves each
+// addition to the file before checking it, so that concurrent compactions cannot count on the same
+// space. The earlier additions are already missing from the free space. The caller must call
+// releaseSpace.
+func (mgr *Manager) newScratchReserver(ref *replica.Ref) func(fileBytes int64) bool {
+	var written int64
+	return func(fileBytes int64) bool {
+		mgr.Space.reservations.set(ref.RaftGroup, fileBytes-written)
+		written = fileBytes
+		return mgr.hasSpaceFor(ref, fileBytes, false)
+	}
+}
+
 // releaseSpace drops a compaction's reservation and notifies the peers.
 func (mgr *Manager) releaseSpace(s storage.RaftGroupID) {
 	if !mgr.Space.reservations.drop(s) {

@@ -118,11 +118,19 @@ func (mgr *Manager) searchExpired(pending map[storage.RaftGroupID]*pendingMainte
 // because f may be slow.
 func (mgr *Manager) forEachLedPartition(f func(*metadata.Partition, *replica.Ref, *metadata.Topic)) {
 	for _, ref := range mgr.Replicas.All() {
-		image := mgr.nodeCtx.Image()
-		p := image.RaftGroup(ref.RaftGroup)
-		if p == nil || image.Topics[p.Topic] == nil || ref.View().Role != replica.Leader {
-			continue // also skips the metadata Raft group, which has no topic
+		if p, t := mgr.ledPartition(ref); p != nil {
+			f(p, ref, t)
 		}
-		f(p, ref, image.Topics[p.Topic])
 	}
+}
+
+// ledPartition returns the current metadata of the partition that ref leads, or nil. The metadata
+// Raft group is not a partition.
+func (mgr *Manager) ledPartition(ref *replica.Ref) (*metadata.Partition, *metadata.Topic) {
+	image := mgr.nodeCtx.Image()
+	p := image.RaftGroup(ref.RaftGroup)
+	if p == nil || image.Topics[p.Topic] == nil || ref.View().Role != replica.Leader {
+		return nil, nil
+	}
+	return p, image.Topics[p.Topic]
 }
