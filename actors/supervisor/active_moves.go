@@ -19,6 +19,10 @@ const (
 	// maxLookaheadRestores bounds the restores to one node up to which the lookahead adds more.
 	// Their minimum windows of two chunks then equal the largest download budget (ADR 4).
 	maxLookaheadRestores = 32
+
+	// fastRestoreBytesPerSecond is 3/4 of a source's default rate limit. If the restores to a node
+	// average this rate, their sources are probably the bottleneck, not the node's disk or link.
+	fastRestoreBytesPerSecond = 48 << 20
 )
 
 // activeMoves counts the running, non-stalled reassignments of one moveClass against Limits.
@@ -218,6 +222,12 @@ func (r nodeRestores) admits(l Limits, load moveLoad, bytesPerSecond float64) bo
 
 	if load.isSmall {
 		return r.smallCost+load.smallCost <= l.SmallRestoreBytes
+	}
+
+	// On a slow disk or link, another restore would only take bandwidth from the clients.
+	areFast := bytesPerSecond >= float64(r.large)*fastRestoreBytesPerSecond
+	if load.mayLookAhead && areFast && r.large < l.MaxLargeRestores {
+		return true
 	}
 	return r.large < l.PerNode
 }

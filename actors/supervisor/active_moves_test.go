@@ -294,3 +294,43 @@ func TestRestoresThatBypassRateLimitDoNotStartEarly(t *testing.T) {
 
 	f.expectRestores(8)
 }
+
+func TestLargeRestoresGrowOnlyWhileFast(t *testing.T) {
+	const (
+		mib         = 1 << 20
+		sourceLimit = 64 * mib
+		logBytes    = 100 << 30
+	)
+	tests := []struct {
+		name        string
+		ceiling     int
+		capacity    float64 // of the destination, in bytes per second
+		isThrottled bool
+		want        int
+	}{
+		{name: "small node", ceiling: 4, capacity: 2000 * mib, want: 4},
+		{name: "100 Mbit/s", ceiling: 16, capacity: 12 * mib, want: 4},
+		{name: "volume with 125 MiB/s", ceiling: 16, capacity: 125 * mib, want: 4},
+		{name: "volume with 400 MiB/s", ceiling: 16, capacity: 400 * mib, want: 9},
+		{name: "fast node", ceiling: 16, capacity: 2000 * mib, want: 16},
+		{name: "throttled", ceiling: 16, capacity: 2000 * mib, isThrottled: true, want: 4},
+	}
+
+	for _, test := range tests {
+		limits := DefaultLimits
+		limits.MaxLargeRestores = test.ceiling
+		load := moveLoad{isRestore: true, bytesLeft: logBytes, mayLookAhead: !test.isThrottled}
+
+		var running nodeRestores
+		for range 2 * test.ceiling {
+			rate := min(float64(running.large)*sourceLimit, test.capacity)
+			if running.admits(limits, load, rate) {
+				running = running.plus(load)
+			}
+		}
+
+		if running.large != test.want {
+			t.Errorf("%s: got %d concurrent restores, want %d", test.name, running.large, test.want)
+		}
+	}
+}

@@ -12,7 +12,7 @@ import (
 // Limits bounds concurrent reassignments. Restores of lost replicas are limited only by PerNode
 // and SmallRestoreBytes, counting only other restores, so repairs never wait for rebalancing.
 // Likewise, the restores of partitions that reject writes count only each other.
-// Restores exceed these limits if the link would otherwise become idle; see nodeRestores.admits.
+// Restores exceed these limits if the link would otherwise be underused; see nodeRestores.admits.
 type Limits struct {
 	Moves         int   // partitions being reassigned
 	PerNode       int   // incoming replicas per node
@@ -24,6 +24,9 @@ type Limits struct {
 	// SmallRestoreBytes is the data that the small restores to one node may have left to copy. It
 	// replaces PerNode for them; see loadOf. If it is zero, no restore is small.
 	SmallRestoreBytes int64
+	// MaxLargeRestores is the number of large restores that a node can reach, beyond PerNode, while
+	// all of them are fast.
+	MaxLargeRestores int
 }
 
 // DefaultLimits reserves most disk and network bandwidth for clients.

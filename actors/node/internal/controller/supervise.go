@@ -32,6 +32,7 @@ type PlacerOptions struct {
 	Space    SpaceMonitor
 
 	RebuildBytesPerSecond int64 // this node's limit, which the supervisor assumes for all nodes
+	MaxLargeRestores      int   // likewise; see supervisor.Limits
 }
 
 // Placer runs the supervisor and routes placement requests to the metadata leader. It is safe for
@@ -60,6 +61,8 @@ func (pl *Placer) RegisterRPCs(t *rpc.Registry) {
 // Supervise runs the supervisor actor until the node stops.
 func (pl *Placer) Supervise() {
 	limits := supervisor.DefaultLimits.WithRebuildRate(pl.RebuildBytesPerSecond)
+	limits.MaxLargeRestores = pl.MaxLargeRestores
+
 	node := supervisorNode{Node: pl.nodeCtx, placer: pl}
 	actor, err := supervisor.Spawn(pl.Host, node, limits, pl.nodeCtx.Log)
 	if err != nil {
