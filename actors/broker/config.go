@@ -5,6 +5,7 @@ import (
 	"errors"
 	"log/slog"
 	"net/url"
+	"runtime"
 	"time"
 
 	"github.com/troupe-mq/troupe/actors/broker/hooks"
@@ -201,6 +202,7 @@ func (b *Broker) newNodeConfig() node.Config {
 		},
 		Scrub:  node.Scrub{Interval: c.Disk.ScrubInterval, BytesPerSecond: c.Disk.ScrubBytesPerSecond},
 		Memory: c.MemoryLimit,
+		Cores:  runtime.GOMAXPROCS(0),
 		Logger: c.Logger,
 		Level:  c.LogLevel,
 		Fatal:  b.handleFatalError,

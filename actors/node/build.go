@@ -257,6 +257,7 @@ func (b *builder) initMembership() error {
 	b.placer = controller.NewPlacer(b.nodeCtx, controller.PlacerOptions{
 		Host: b.host, Metadata: b.meta, Leaders: b.leaders, Replicas: b.replicas, Space: b.space,
 		RebuildBytesPerSecond: cmp.Or(b.config.RebuildBytesPerSecond, replicamgr.DefaultRebuildBytesPerSecond),
+		MaxLargeRestores:      b.config.concurrency().largeRestores,
 	})
 	b.register(component{name: "supervisor", rpcs: b.placer.RegisterRPCs, runAsMember: tasks{b.placer.Supervise}})
 
@@ -409,6 +410,8 @@ func (b *builder) initManagers() (err error) {
 		Scrub:             b.config.Scrub,
 		ErasureDeadline:   b.config.Disk.ErasureDeadline,
 		MaxCompactionKeys: b.config.maxCompactionKeys(),
+
+		MaxUserCompactions: b.config.concurrency().userCompactions,
 	})
 	b.register(component{
 		name:        "log manager",

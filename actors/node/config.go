@@ -85,6 +85,7 @@ type Config struct {
 	Disk                  Disk
 	Scrub                 Scrub
 	Memory                int64 // process memory limit in bytes; 0 if unknown
+	Cores                 int   // CPUs that the node can use; 0 selects the limits of a small machine
 	Logger                *slog.Logger
 	Level                 *slog.LevelVar  // Logger's level, adjustable by clients; nil if fixed
 	Tracer                *tracing.Tracer // nil while tracing is off

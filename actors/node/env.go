@@ -142,6 +142,7 @@ func openBadger(c Config) (storage.Store, error) {
 		Watermarks:   c.Disk.Watermarks,
 
 		Irreplaceable:    !hasOtherNodes,
+		MaxIODepth:       c.concurrency().ioDepth,
 		DisableExtents:   c.Disk.DisableExtents,
 		ErasureDeadline:  c.Disk.ErasureDeadline,
 		WriteBufferBytes: c.Memory / writeBufferMemoryDivisor,

@@ -34,7 +34,7 @@ const (
 	registryMemoryDivisor = 8
 	// Share-partition state.
 	shareStateMemoryDivisor = 32
-	// The key map of each of the two concurrent log compactions.
+	// The key map of the compaction of internal topics, and all those of user topics together.
 	compactionMemoryDivisor = 32
 	// Metadata proposals that are not yet durable.
 	proposalMemoryDivisor = 32
