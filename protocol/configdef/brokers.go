@@ -65,8 +65,9 @@ func buildBrokerSettings() []Setting {
 			"Comma-separated addresses on which the node accepts client connections.")),
 		readOnly(listSetting("log.dirs", "",
 			"Directory that stores all of the node's data. Set it with data.dir at startup.")),
-		readOnly(intSetting("max.incremental.fetch.session.cache.slots", "1000", "", 0,
-			"Maximum number of cached incremental fetch sessions.")),
+		readOnly(intSetting("max.incremental.fetch.session.cache.slots", "-1", "", -1,
+			"Maximum number of cached incremental fetch sessions. -1 allows one per 128 KiB of the "+
+				"node's memory, and at least 1,000.")),
 		readOnly(intSetting("max.request.partition.size.limit", "2000", "", 1,
 			"Maximum number of partitions in a DescribeTopicPartitions response.")),
 		readOnly(intSetting("node.id", "-1", "", -1, "Unique ID of this node.")),

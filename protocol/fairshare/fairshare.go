@@ -39,6 +39,15 @@ type Usage struct {
 
 	capacity int64 // argument of the last Load call
 	excess   int64 // sum of each tenant's usage above capacity
+
+	largest largestTenant // cached for Victim until the next Add
+}
+
+// largestTenant is the tenant with the highest usage above its reserve.
+type largestTenant struct {
+	known bool
+	id    ID
+	used  int64
 }
 
 type tenantUsage struct {
@@ -58,6 +67,7 @@ func (u *Usage) Add(t Tenant, n int64) {
 	before := u.Used(t)
 	after := before + n
 	u.total += n
+	u.largest = largestTenant{}
 	u.excess += max(after-u.capacity, 0) - max(before-u.capacity, 0)
 
 	if after == 0 {
@@ -102,19 +112,33 @@ func (u *Usage) Load(t Tenant, capacity int64) int64 {
 
 // Victim returns the tenant that must release resources when t needs n more units of a full pool. That
 // is the largest tenant after the allocation, not counting the administrators' reserves. Ties select
-// t, then the highest ID. It takes time linear in the number of tenants.
+// t, then the highest ID.
+//
+// Only the first call after a change takes time linear in the number of tenants, so the requests
+// that a full pool rejects are cheap.
 func (u *Usage) Victim(t Tenant, n int64) ID {
-	victim := t.ID
-	peak := u.aboveReserve(tenantUsage{used: u.Used(t) + n, admin: t.Admin})
+	if !u.largest.known {
+		u.largest = u.findLargest()
+	}
+
+	own := u.aboveReserve(tenantUsage{used: u.Used(t) + n, admin: t.Admin})
+	if u.largest.known && u.largest.used > own {
+		return u.largest.id
+	}
+	return t.ID
+}
+
+// findLargest returns the largest tenant, which is unknown if the pool is empty. Ties select the
+// highest ID.
+func (u *Usage) findLargest() (largest largestTenant) {
 	for id, e := range u.byTenant {
 		used := u.aboveReserve(e)
-		winsTie := used == peak && victim != t.ID && id > victim
-		if used > peak || winsTie {
-			victim = id
-			peak = used
+		winsTie := used == largest.used && id > largest.id
+		if !largest.known || used > largest.used || winsTie {
+			largest = largestTenant{known: true, id: id, used: used}
 		}
 	}
-	return victim
+	return largest
 }
 
 func (u *Usage) aboveReserve(e tenantUsage) int64 {

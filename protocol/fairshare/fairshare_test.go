@@ -71,3 +71,20 @@ func TestIDOfIsStable(t *testing.T) {
 		t.Errorf("IDOf = %x, want the SHA-256 prefix", got)
 	}
 }
+
+func TestVictimScansTenantsOnlyAfterChange(t *testing.T) {
+	var u Usage
+	u.Add(Tenant{ID: 1}, 10)
+	u.Victim(Tenant{ID: 3}, 1)
+
+	// This entry bypasses Add, so only another scan can find it.
+	u.byTenant[2] = tenantUsage{used: 20}
+	if got, want := u.Victim(Tenant{ID: 3}, 1), ID(1); got != want {
+		t.Errorf("victim of an unchanged pool: got %d, want %d", got, want)
+	}
+
+	u.Add(Tenant{ID: 1}, 1)
+	if got, want := u.Victim(Tenant{ID: 3}, 1), ID(2); got != want {
+		t.Errorf("victim after a change: got %d, want %d", got, want)
+	}
+}

@@ -22,6 +22,8 @@ import (
 // fetchSessions is the cache of incremental fetch sessions (KIP-227). It is bounded by session
 // count and memory. When it is full, the largest tenant loses sessions or gets no new session, and its
 // clients must send full fetch requests.
+//
+// Such a client requests a session again in every fetch, so no operation may scan the cache.
 type fetchSessions struct {
 	maxSessions func() int   // max.incremental.fetch.session.cache.slots
 	maxBytes    func() int64 // memory limit for all sessions
@@ -35,6 +37,9 @@ type fetchSessions struct {
 	lru    *list.List      // of *fetchSession, most recently used first
 	slots  fairshare.Usage // number of sessions
 	memory fairshare.Usage // sum of reservedBytes over lru
+
+	byTenant map[fairshare.ID]*tenantSessions
+	byOwner  map[<-chan struct{}]*list.List // of *fetchSession
 }
 
 // evictAfter is the minimum idle time or age at which a session may be evicted (Kafka's
@@ -48,6 +53,21 @@ const (
 	watchBytes     = 400
 	readBytes      = partitionBytes + watchBytes
 )
+
+// By default, the cache has one slot per bytesPerSlot of its memory limit, and at least as many slots
+// as in Kafka. A session has an overhead of about 1 KiB that only the slots limit.
+const (
+	bytesPerSlot    = 4 << 10
+	minDefaultSlots = 1000
+)
+
+// fetchSessionSlots returns the maximum number of sessions. A negative setting selects the default.
+func fetchSessionSlots(setting, maxBytes int64) int {
+	if setting >= 0 {
+		return int(setting)
+	}
+	return int(max(maxBytes/bytesPerSlot, minDefaultSlots))
+}
 
 func newFetchSessions(
 	slots func() int, limit func() int64, now func() time.Time, counters *inflight.Counters,
@@ -64,6 +84,8 @@ func newFetchSessions(
 		waiters:     waiters,
 		byID:        make(map[int32]*list.Element),
 		lru:         list.New(),
+		byTenant:    make(map[fairshare.ID]*tenantSessions),
+		byOwner:     make(map[<-chan struct{}]*list.List),
 	}
 }
 
@@ -82,7 +104,11 @@ func (s *fetchSessions) find(id int32, connClosed <-chan struct{}) (*fetchSessio
 	session := e.Value.(*fetchSession)
 	session.refs.Add(1)
 	session.lastUsed = s.now()
-	session.owner = connClosed
+	s.byTenant[session.tenant.ID].touch(session)
+	if session.owner != connClosed {
+		s.unlinkOwnerLocked(session)
+		s.linkOwnerLocked(session, connClosed)
+	}
 
 	if isClosed(connClosed) {
 		s.removeLocked(e)
@@ -120,8 +146,7 @@ func (s *fetchSessions) tryInsert(session *fetchSession, connClosed <-chan struc
 	defer s.mu.Unlock()
 
 	session.created = s.now()
-	session.lastUsed = s.now()
-	session.owner = connClosed
+	session.lastUsed = session.created
 	session.reservedBytes = session.bytes
 	if isClosed(connClosed) {
 		return
@@ -139,6 +164,9 @@ func (s *fetchSessions) tryInsert(session *fetchSession, connClosed <-chan struc
 	session.id = id
 	session.refs.Add(1)
 	s.byID[id] = s.lru.PushFront(session)
+	s.linkTenantLocked(session)
+	s.linkOwnerLocked(session, connClosed)
+
 	s.counters.Acquire(inflight.Sessions, 1)
 	s.slots.Add(session.tenant, 1)
 	s.addBytesLocked(session.tenant, session.reservedBytes)
@@ -180,11 +208,15 @@ func (s *fetchSessions) evictForLocked(session *fetchSession) bool {
 			continue
 		}
 
-		smaller := s.smallestEvictableLocked(session.tenant)
-		if !hasMemory || smaller == nil || smaller.Value.(*fetchSession).reservedBytes >= session.reservedBytes {
+		own := s.byTenant[session.tenant.ID]
+		if !hasMemory || own == nil {
 			return false
 		}
-		s.removeLocked(smaller)
+		smallest := own.smallestEvictable(s.now())
+		if smallest == nil || smallest.reservedBytes >= session.reservedBytes {
+			return false
+		}
+		s.removeLocked(s.byID[smallest.id])
 	}
 }
 
@@ -192,32 +224,15 @@ func (s *fetchSessions) evictForLocked(session *fetchSession) bool {
 // false if t would be the largest tenant after adding n. The caller must hold s.mu.
 func (s *fetchSessions) evictLargerTenantLocked(usage *fairshare.Usage, t fairshare.Tenant, n int64) bool {
 	victim := usage.Victim(t, n)
-	for e := s.lru.Back(); e != nil && victim != t.ID; e = e.Prev() {
-		if e.Value.(*fetchSession).tenant.ID == victim {
-			s.removeLocked(e)
-			return true
-		}
+	if victim == t.ID {
+		return false
 	}
-	return false
+
+	s.removeLocked(s.byID[s.byTenant[victim].leastRecentlyUsed().id])
+	return true
 }
 
 func (s *fetchSessions) since(t time.Time) time.Duration { return s.now().Sub(t) }
-
-// smallestEvictableLocked returns t's smallest session older than evictAfter, or nil. The caller
-// must hold s.mu.
-func (s *fetchSessions) smallestEvictableLocked(t fairshare.Tenant) (smallest *list.Element) {
-	for e := s.lru.Front(); e != nil; e = e.Next() {
-		session := e.Value.(*fetchSession)
-		evictable := session.tenant == t && s.since(session.created) > evictAfter
-		if !evictable {
-			continue
-		}
-		if smallest == nil || session.reservedBytes < smallest.Value.(*fetchSession).reservedBytes {
-			smallest = e
-		}
-	}
-	return smallest
-}
 
 // resizeReservation changes a session's memory reservation by delta bytes. If that would exceed the
 // limit and no tenant is larger, it deletes the session and returns false.
@@ -239,6 +254,7 @@ func (s *fetchSessions) resizeReservation(session *fetchSession, delta int64) bo
 	}
 
 	session.reservedBytes += delta
+	s.byTenant[session.tenant.ID].resized(session)
 	s.addBytesLocked(session.tenant, delta)
 	return true
 }
@@ -248,6 +264,8 @@ func (s *fetchSessions) removeLocked(e *list.Element) {
 	session := e.Value.(*fetchSession)
 	delete(s.byID, session.id)
 	s.lru.Remove(e)
+	s.unlinkTenantLocked(session)
+	s.unlinkOwnerLocked(session)
 
 	s.counters.Release(inflight.Sessions, 1)
 	s.slots.Add(session.tenant, -1)
@@ -287,12 +305,11 @@ func (s *fetchSessions) removeOnDisconnect(c *Call) {
 func (s *fetchSessions) removeByConnection(owner <-chan struct{}) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for e := s.lru.Front(); e != nil; {
-		next := e.Next()
-		if e.Value.(*fetchSession).owner == owner {
-			s.removeLocked(e)
-		}
-		e = next
+
+	// Removing the last session also removes the list.
+	for s.byOwner[owner] != nil {
+		session := s.byOwner[owner].Front().Value.(*fetchSession)
+		s.removeLocked(s.byID[session.id])
 	}
 }
 
@@ -357,6 +374,7 @@ type fetchSession struct {
 	owner             <-chan struct{} // Closed channel of the connection that last used the session
 	reservedBytes     int64           // contribution to fetchSessions.memory
 	tenant            fairshare.Tenant
+	position          sessionPosition
 }
 
 // sessionTopic is a reference-counted topic name shared by a session's partitions.

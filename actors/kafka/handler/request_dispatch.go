@@ -50,7 +50,9 @@ func NewTable(c Cluster, groups Groups, txns Transactions, shares Shares, log *s
 		handlers: make(map[int16]boundAPI, len(apis)),
 	}
 
-	maxFetchSessions := func() int { return int(intSetting(c, "max.incremental.fetch.session.cache.slots")) }
+	maxFetchSessions := func() int {
+		return fetchSessionSlots(intSetting(c, "max.incremental.fetch.session.cache.slots"), c.SessionBytes())
+	}
 	maxShareSessions := func() int { return int(intSetting(c, "group.share.max.share.sessions")) }
 	now := func() time.Time { return c.Runtime().Now() }
 	t.sessions = newFetchSessions(maxFetchSessions, c.SessionBytes, now, c.InFlight())
