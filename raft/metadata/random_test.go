@@ -167,6 +167,37 @@ func (m *clusterModel) apply(c Command) {
 		m.t.Fatalf("after %s: snapshot round trip changed the image (%v)", data, err)
 	}
 	m.checkImage(after, data)
+	m.checkDiff(before, after, data)
+	m.checkDiff(after, before, data)
+	m.checkDiff(before, restored.Image(), data)
+}
+
+// checkDiff checks that applying DiffPartitions to the partitions of before yields those of after.
+func (m *clusterModel) checkDiff(before, after *Image, last []byte) {
+	partitions := make(map[storage.RaftGroupID]*Partition)
+	for s := range before.RaftGroups {
+		partitions[s] = before.RaftGroup(s)
+	}
+
+	removed, added := DiffPartitions(before, after)
+	for _, p := range removed {
+		delete(partitions, p.RaftGroup)
+	}
+	for _, p := range added {
+		if before.RaftGroup(p.RaftGroup) == p {
+			m.t.Fatalf("after %s: the diff contains the unchanged Raft group %d", last, p.RaftGroup)
+		}
+		partitions[p.RaftGroup] = p
+	}
+
+	if got, want := len(partitions), len(after.RaftGroups); got != want {
+		m.t.Fatalf("after %s: the diff yields %d partitions, want %d", last, got, want)
+	}
+	for s, got := range partitions {
+		if want := after.RaftGroup(s); got != want {
+			m.t.Fatalf("after %s: the diff yields %+v, want %+v", last, got, want)
+		}
+	}
 }
 
 // checkImage checks the topic, partition and node invariants.

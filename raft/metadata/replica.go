@@ -143,7 +143,7 @@ func (i *Image) ReplicasOnNode(n NodeID, incarnation uint64) map[storage.RaftGro
 	placed := make(map[storage.RaftGroupID]PlacedReplica)
 	for _, t := range i.Topics {
 		for _, p := range t.Partitions {
-			if r, ok := p.replicaOnNode(n, incarnation); ok {
+			if r, ok := p.ReplicaOnNode(n, incarnation); ok {
 				placed[p.RaftGroup] = PlacedReplica{Partition: p, Replica: r}
 			}
 		}
@@ -156,12 +156,12 @@ func (i *Image) MetaReplicaOnNode(n NodeID, incarnation uint64) (PlacedReplica, 
 	if i.Meta == nil {
 		return PlacedReplica{}, false
 	}
-	r, ok := i.Meta.replicaOnNode(n, incarnation)
+	r, ok := i.Meta.ReplicaOnNode(n, incarnation)
 	return PlacedReplica{Partition: i.Meta, Replica: r}, ok
 }
 
-// replicaOnNode returns the replica assigned to a node incarnation, ignoring lost replicas.
-func (p *Partition) replicaOnNode(n NodeID, incarnation uint64) (Replica, bool) {
+// ReplicaOnNode returns the replica assigned to a node incarnation, ignoring lost replicas.
+func (p *Partition) ReplicaOnNode(n NodeID, incarnation uint64) (Replica, bool) {
 	for _, list := range [][]Replica{p.Replicas, p.Leaving} {
 		for _, r := range list {
 			if r.Node == n && r.Incarnation == incarnation && !r.Lost {

@@ -77,6 +77,7 @@ func (mgr *Manager) isStoredButUnopened(s recovery.Step) bool {
 // stopReplica stops a replica and waits until its writes are durable.
 func (mgr *Manager) stopReplica(s storage.RaftGroupID, h *localReplica) {
 	mgr.replicas.update(nil, []storage.RaftGroupID{s})
+	mgr.assignment.markDirty(s)
 	actors.AwaitAll(mgr.nodeCtx, h.address.Stop)
 	mgr.Coordinators.StopRaftGroup(s)
 	mgr.Leaders.OnReplicaRemoved(s)

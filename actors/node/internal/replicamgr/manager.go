@@ -109,7 +109,11 @@ type Manager struct {
 	upToDate atomic.Bool
 	// retryOpen is set if a replica failed to open with a transient error. Only the reconciliation
 	// goroutine accesses it.
-	retryOpen bool
+	retryOpen  bool
+	assignment assignment
+	// maxStored is an upper bound on the IDs of the partition replicas on disk, or 0 if it is unknown.
+	// Only the reconciliation goroutine creates these replicas and accesses it.
+	maxStored storage.ReplicaID
 	// cleanupIndex is the minimum image index for the startup cleanup, or 0 if no cleanup is
 	// pending.
 	cleanupIndex atomic.Uint64

@@ -44,7 +44,8 @@ func (mgr *Manager) Reconcile() {
 const openRetryInterval = 5 * time.Second
 
 // reconcileImage starts newly assigned replicas, removes unassigned replicas, and notifies the rest
-// of membership changes.
+// of membership changes. It visits only the replicas whose partitions have changed since the previous
+// call, and those that are assigned but not running.
 func (mgr *Manager) reconcileImage(image *metadata.Image) error {
 	mgr.Membership.UpdatePeers(image)
 
@@ -54,31 +55,34 @@ func (mgr *Manager) reconcileImage(image *metadata.Image) error {
 		return nil
 	}
 
-	placed := image.ReplicasOnNode(mgr.nodeCtx.ID, mgr.nodeCtx.Identity().Incarnation)
+	incarnation := mgr.nodeCtx.Identity().Incarnation
+	mgr.assignment.advance(image, mgr.nodeCtx.ID, incarnation)
+	placed := mgr.assignment.placed
 	mgr.assigned.Store(int64(len(placed)))
-	if p, ok := image.MetaReplicaOnNode(mgr.nodeCtx.ID, mgr.nodeCtx.Identity().Incarnation); ok {
-		placed[metadata.MetaRaftGroup] = p
+
+	running := mgr.replicas.snapshot().byRaftGroup
+	meta, hasMeta := image.MetaReplicaOnNode(mgr.nodeCtx.ID, incarnation)
+	if h := running[metadata.MetaRaftGroup]; hasMeta && h != nil && h.ref.Replica == meta.Replica.ID {
+		mgr.notifyMembersChanged(h, meta.Partition, image.Index)
 	}
 
 	var unassigned []storage.RaftGroupID
 	missing := make(map[storage.RaftGroupID]metadata.PlacedReplica)
-	running := mgr.replicas.snapshot()
-	for _, s := range running.raftGroups {
-		h := running.byRaftGroup[s]
-		p, ok := placed[s]
-		switch {
-		case ok && p.Replica.ID == h.ref.Replica:
+	for _, s := range mgr.assignment.takeDirty() {
+		h := running[s]
+		p, isAssigned := placed[s]
+		if isAssigned && h != nil && h.ref.Replica == p.Replica.ID {
 			mgr.notifyMembersChanged(h, p.Partition, image.Index)
-		case s != metadata.MetaRaftGroup:
+			continue
+		}
+
+		if h != nil {
 			unassigned = append(unassigned, s)
 		}
-	}
-
-	for s, p := range placed {
-		h := running.byRaftGroup[s]
-		isRunning := h != nil && h.ref.Replica == p.Replica.ID
-		if s != metadata.MetaRaftGroup && !isRunning {
+		if isAssigned {
+			// The replica may fail to open, so it remains dirty until a later call finds it running.
 			missing[s] = p
+			mgr.assignment.markDirty(s)
 		}
 	}
 
@@ -87,7 +91,11 @@ func (mgr *Manager) reconcileImage(image *metadata.Image) error {
 
 	if index := mgr.cleanupIndex.Load(); index != 0 && image.Index >= index {
 		mgr.cleanupIndex.Store(0)
-		mgr.write(mgr.orphanRemovals(placed))
+		retained := maps.Clone(placed)
+		if hasMeta {
+			retained[metadata.MetaRaftGroup] = meta
+		}
+		mgr.write(mgr.orphanRemovals(retained))
 		mgr.upToDate.Store(true)
 	}
 	if mgr.upToDate.Load() {
@@ -139,7 +147,7 @@ func (mgr *Manager) addReplicas(missing map[storage.RaftGroupID]metadata.PlacedR
 		return nil
 	}
 
-	states, err := loadStates(mgr.Disk)
+	states, err := mgr.storedStates(missing)
 	if err != nil {
 		return err
 	}
@@ -168,6 +176,7 @@ func (mgr *Manager) addReplicas(missing map[storage.RaftGroupID]metadata.PlacedR
 			a := InitialAppend(p)
 			states[p.Replica.ID] = a.State
 			initial = append(initial, a)
+			mgr.maxStored = max(mgr.maxStored, p.Replica.ID)
 		}
 	}
 
@@ -176,6 +185,28 @@ func (mgr *Manager) addReplicas(missing map[storage.RaftGroupID]metadata.PlacedR
 	}
 	mgr.publish(mgr.openAll(missing, states))
 	return nil
+}
+
+// storedStates returns persisted states, including those of all missing replicas that are on disk.
+// IDs are allocated in order, so the replicas of a new topic need no listing of the disk.
+//
+// Store.MaxCreatedReplica cannot replace maxStored, because it lags behind the states after a crash.
+func (mgr *Manager) storedStates(
+	missing map[storage.RaftGroupID]metadata.PlacedReplica,
+) (map[storage.ReplicaID]storage.State, error) {
+	mayBeStored := mgr.maxStored == 0
+	for _, p := range missing {
+		mayBeStored = mayBeStored || p.Replica.ID <= mgr.maxStored
+	}
+	if !mayBeStored {
+		return make(map[storage.ReplicaID]storage.State, len(missing)), nil
+	}
+
+	states, err := loadStates(mgr.Disk)
+	for r := range states {
+		mgr.maxStored = max(mgr.maxStored, r)
+	}
+	return states, err
 }
 
 // publish adds opened replicas to the table. They are already running and may have won an election.

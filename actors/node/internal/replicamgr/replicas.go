@@ -68,23 +68,44 @@ func (r *Replicas) update(add map[storage.RaftGroupID]*localReplica, remove []st
 	r.mu.Lock()
 	defer r.mu.Unlock()
 
-	before := r.snapshot().byRaftGroup
-	next := make(map[storage.RaftGroupID]*localReplica, len(before)+len(add))
-	for s, h := range before {
-		next[s] = h
+	before := r.snapshot()
+	size := len(before.refs) + len(add)
+	next := &replicaTable{
+		byRaftGroup: maps.Clone(before.byRaftGroup),
+		raftGroups:  make([]storage.RaftGroupID, 0, size),
+		refs:        make([]*replica.Ref, 0, size),
 	}
-	for s, h := range add {
-		next[s] = h
+	if next.byRaftGroup == nil {
+		next.byRaftGroup = make(map[storage.RaftGroupID]*localReplica, len(add))
 	}
+	maps.Copy(next.byRaftGroup, add)
 	for _, s := range remove {
-		delete(next, s)
+		delete(next.byRaftGroup, s)
 	}
 
-	all := &replicaTable{byRaftGroup: next, raftGroups: slices.Sorted(maps.Keys(next))}
-	for _, s := range all.raftGroups {
-		all.refs = append(all.refs, next[s].ref)
+	changed := slices.AppendSeq(slices.Clone(remove), maps.Keys(add))
+	slices.Sort(changed)
+
+	// The ranges between the changes are copied in bulk, which is far cheaper than sorting the table.
+	from := 0
+	for _, s := range slices.Compact(changed) {
+		at, existed := slices.BinarySearch(before.raftGroups, s)
+		next.raftGroups = append(next.raftGroups, before.raftGroups[from:at]...)
+		next.refs = append(next.refs, before.refs[from:at]...)
+		from = at
+		if existed {
+			from++
+		}
+
+		if h := next.byRaftGroup[s]; h != nil {
+			next.raftGroups = append(next.raftGroups, s)
+			next.refs = append(next.refs, h.ref)
+		}
 	}
-	r.current.Store(all)
+	next.raftGroups = append(next.raftGroups, before.raftGroups[from:]...)
+	next.refs = append(next.refs, before.refs[from:]...)
+
+	r.current.Store(next)
 }
 
 // Stop stops all replicas and waits for each to finish its last mailbox batch.

@@ -226,10 +226,14 @@ func (a corruptionOnlyAddress) Send(m any) {
 type syncWriter struct{ disk storage.Store }
 
 func (s syncWriter) Write(w groupcommit.Write) {
-	if err := s.disk.Write([]storage.Append{w.Append}); err != nil {
-		w.OnRejected(err)
-		return
+	// A write without a replica only waits for the earlier writes.
+	if w.Append.State.Replica != 0 {
+		if err := s.disk.Write([]storage.Append{w.Append}); err != nil {
+			w.OnRejected(err)
+			return
+		}
 	}
+
 	if w.Done != nil {
 		w.Done()
 	}
