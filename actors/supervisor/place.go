@@ -118,12 +118,17 @@ func (l *clusterLoad) rebalance(placement [][]metadata.NodeID, leaderRacks metad
 type clusterLoad struct {
 	nodes  []*nodeLoad
 	byNode map[metadata.NodeID]*nodeLoad
+	followerPairs
+	// resizedTopics caches the results of replicasOfTopic.
+	resizedTopics map[string]map[metadata.NodeID]int
+}
+
+// followerPairs counts the partitions that pairs of nodes share.
+type followerPairs struct {
 	// failoverCounts counts partitions by preferred leader and first failover node.
 	failoverCounts map[nodePair]int
 	// followerCounts counts partitions by preferred leader and follower.
 	followerCounts map[nodePair]int
-	// resizedTopics caches the results of replicasOfTopic.
-	resizedTopics map[string]map[metadata.NodeID]int
 }
 
 type nodePair struct{ first, second metadata.NodeID }
@@ -139,13 +144,56 @@ type nodeLoad struct {
 	topicReplicas, topicLeaders int32 // counts for the topic being placed
 }
 
+// imageCounts holds the replica counts of a metadata image, including those of nodes that accept no new replicas.
+// The zero value describes an empty image.
+type imageCounts struct {
+	image             *metadata.Image
+	replicas, leaders map[metadata.NodeID]int
+	followers         followerPairs
+}
+
+// advance updates the counts from the partitions that differ from the previous image.
+func (c *imageCounts) advance(image *metadata.Image) {
+	if c.image == nil {
+		c.replicas = make(map[metadata.NodeID]int)
+		c.leaders = make(map[metadata.NodeID]int)
+		c.followers = followerPairs{failoverCounts: make(map[nodePair]int), followerCounts: make(map[nodePair]int)}
+	}
+
+	removed, added := metadata.DiffPartitions(c.image, image)
+	c.image = image
+	c.count(removed, -1)
+	c.count(added, 1)
+}
+
+func (c *imageCounts) count(partitions []*metadata.Partition, delta int) {
+	for _, p := range partitions {
+		c.followers.countFollowers(p.Nodes(), delta)
+		for i, r := range p.Replicas {
+			c.replicas[r.Node] += delta
+			if i == 0 {
+				c.leaders[r.Node] += delta
+			}
+		}
+	}
+}
+
+// newClusterLoad counts all partitions of image.
 func newClusterLoad(image *metadata.Image, usable func(metadata.NodeID) bool) *clusterLoad {
-	byNode := make(map[metadata.NodeID]*nodeLoad, len(image.Nodes))
+	return new(imageCounts).loadOf(image, usable)
+}
+
+// loadOf advances c to image and returns its load, which the caller may modify.
+func (c *imageCounts) loadOf(image *metadata.Image, usable func(metadata.NodeID) bool) *clusterLoad {
+	c.advance(image)
+
 	l := &clusterLoad{
-		byNode:         byNode,
-		failoverCounts: make(map[nodePair]int),
-		followerCounts: make(map[nodePair]int),
-		resizedTopics:  make(map[string]map[metadata.NodeID]int),
+		byNode: make(map[metadata.NodeID]*nodeLoad, len(image.Nodes)),
+		followerPairs: followerPairs{
+			failoverCounts: maps.Clone(c.followers.failoverCounts),
+			followerCounts: maps.Clone(c.followers.followerCounts),
+		},
+		resizedTopics: make(map[string]map[metadata.NodeID]int),
 	}
 
 	for _, id := range slices.Sorted(maps.Keys(image.Nodes)) {
@@ -153,23 +201,11 @@ func newClusterLoad(image *metadata.Image, usable func(metadata.NodeID) bool) *c
 			continue
 		}
 
-		node := &nodeLoad{node: id, rack: image.Nodes[id].Rack, usable: usable(id)}
-		byNode[id] = node
-		l.nodes = append(l.nodes, node)
-	}
-
-	for _, t := range image.Topics {
-		for _, p := range t.Partitions {
-			l.countFollowers(p.Nodes(), 1)
-			for i, r := range p.Replicas {
-				if node := byNode[r.Node]; node != nil {
-					node.replicas++
-					if i == 0 {
-						node.leaders++
-					}
-				}
-			}
+		node := &nodeLoad{
+			node: id, rack: image.Nodes[id].Rack, usable: usable(id), replicas: c.replicas[id], leaders: c.leaders[id],
 		}
+		l.byNode[id] = node
+		l.nodes = append(l.nodes, node)
 	}
 	return l
 }
@@ -248,14 +284,14 @@ func (l *clusterLoad) orderFollowers(nodes []*nodeLoad, leaderRacks metadata.Lea
 }
 
 // countFollowers adds delta to the failover and follower counts of one partition's nodes.
-func (l *clusterLoad) countFollowers(nodes []metadata.NodeID, delta int) {
+func (f *followerPairs) countFollowers(nodes []metadata.NodeID, delta int) {
 	for i, n := range nodes {
 		pair := nodePair{first: nodes[0], second: n}
 		if i == 1 {
-			l.failoverCounts[pair] += delta
+			f.failoverCounts[pair] += delta
 		}
 		if i > 0 {
-			l.followerCounts[pair] += delta
+			f.followerCounts[pair] += delta
 		}
 	}
 }

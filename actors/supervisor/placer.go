@@ -61,6 +61,7 @@ func ReadReplicaRequests(image *metadata.Image, t *metadata.Topic, count int) ([
 // The zero value is ready to use. A Placer is not safe for concurrent use.
 type Placer struct {
 	reserved []*metadata.Command // in placement order
+	counts   imageCounts         // without the reservations
 
 	// load caches the replica counts of image plus the reservations. A nil image invalidates the cache.
 	image   *metadata.Image
@@ -120,7 +121,7 @@ func (p *Placer) refresh(image *metadata.Image, preferred func(metadata.NodeID) 
 	}
 
 	p.image = image
-	p.load = newClusterLoad(image, preferred)
+	p.load = p.counts.loadOf(image, preferred)
 	p.counted = make(map[target]bool)
 	for _, c := range p.reserved {
 		counted := p.markCounted(c)

@@ -124,3 +124,29 @@ func TestPlacerRejectsInvalidRequests(t *testing.T) {
 	}
 	h.expectPlacement(p, 1, 1, 2, 3)
 }
+
+func TestPlacerCountsOnlyChangedPartitions(t *testing.T) {
+	h, p := newTestCluster(t, testNodes(3, 0)...), new(Placer)
+	create := func(id byte) {
+		c := h.reserve(p, topicRequest(id, 3))
+		h.mustApply(*c)
+		p.Release(c)
+	}
+	create(1)
+	create(2)
+
+	// Another count of the first topic would find that this replica has moved to node 99.
+	h.image().Topics["topic-1"].Partitions[0].Replicas[0].Node = 99
+	h.mustApply(metadata.Command{DeleteTopic: &metadata.DeleteTopic{ID: h.image().Topics["topic-2"].ID}})
+	create(3)
+	load := p.counts.loadOf(h.image(), h.usable)
+
+	for _, n := range load.nodes {
+		if got, want := n.replicas, 2; got != want {
+			t.Errorf("replicas of node %d: got %d, want %d", n.node, got, want)
+		}
+		if got, want := n.leaders, 2; got != want {
+			t.Errorf("leaders of node %d: got %d, want %d", n.node, got, want)
+		}
+	}
+}
