@@ -144,8 +144,8 @@ type nodeLoad struct {
 	topicReplicas, topicLeaders int32 // counts for the topic being placed
 }
 
-// imageCounts holds the replica counts of a metadata image, including those of nodes that accept no new replicas.
-// The zero value describes an empty image.
+// imageCounts holds the replica counts of a metadata image, including those of nodes that accept no
+// new replicas. The zero value describes an empty image.
 type imageCounts struct {
 	image             *metadata.Image
 	replicas, leaders map[metadata.NodeID]int

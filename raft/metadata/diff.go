@@ -5,8 +5,8 @@ package metadata
 // The images need not be consecutive, and the metadata Raft group is not included.
 //
 // Images share their unchanged topics and partitions, so comparing pointers finds every change
-// without visiting the partitions of other topics. An image that was restored from a snapshot shares
-// nothing, so all of its partitions count as changed.
+// without visiting the partitions of other topics. An image that was restored from a snapshot
+// shares nothing, so all of its partitions count as changed.
 func DiffPartitions(before, after *Image) (removed, added []*Partition) {
 	var previous map[string]*Topic
 	if before != nil {

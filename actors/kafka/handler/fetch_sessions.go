@@ -54,8 +54,8 @@ const (
 	readBytes      = partitionBytes + watchBytes
 )
 
-// By default, the cache has one slot per bytesPerSlot of its memory limit, and at least as many slots
-// as in Kafka. A session has an overhead of about 1 KiB that only the slots limit.
+// By default, the cache has one slot per bytesPerSlot of its memory limit, and at least as many
+// slots as in Kafka. A session has an overhead of about 1 KiB that only the slots limit.
 const (
 	bytesPerSlot    = 4 << 10
 	minDefaultSlots = 1000

@@ -111,8 +111,8 @@ type Manager struct {
 	// goroutine accesses it.
 	retryOpen  bool
 	assignment assignment
-	// maxStored is an upper bound on the IDs of the partition replicas on disk, or 0 if it is unknown.
-	// Only the reconciliation goroutine creates these replicas and accesses it.
+	// maxStored is an upper bound on the IDs of the partition replicas on disk, or 0 if it is
+	// unknown. Only the reconciliation goroutine creates these replicas and accesses it.
 	maxStored storage.ReplicaID
 	// cleanupIndex is the minimum image index for the startup cleanup, or 0 if no cleanup is
 	// pending.

@@ -44,8 +44,8 @@ func (mgr *Manager) Reconcile() {
 const openRetryInterval = 5 * time.Second
 
 // reconcileImage starts newly assigned replicas, removes unassigned replicas, and notifies the rest
-// of membership changes. It visits only the replicas whose partitions have changed since the previous
-// call, and those that are assigned but not running.
+// of membership changes. It visits only the replicas whose partitions have changed since the
+// previous call, and those that are assigned but not running.
 func (mgr *Manager) reconcileImage(image *metadata.Image) error {
 	mgr.Membership.UpdatePeers(image)
 
@@ -80,7 +80,8 @@ func (mgr *Manager) reconcileImage(image *metadata.Image) error {
 			unassigned = append(unassigned, s)
 		}
 		if isAssigned {
-			// The replica may fail to open, so it remains dirty until a later call finds it running.
+			// The replica may fail to open, so it remains dirty until a later call finds it
+			// running.
 			missing[s] = p
 			mgr.assignment.markDirty(s)
 		}
@@ -190,7 +191,8 @@ func (mgr *Manager) addReplicas(missing map[storage.RaftGroupID]metadata.PlacedR
 // storedStates returns persisted states, including those of all missing replicas that are on disk.
 // IDs are allocated in order, so the replicas of a new topic need no listing of the disk.
 //
-// Store.MaxCreatedReplica cannot replace maxStored, because it lags behind the states after a crash.
+// Store.MaxCreatedReplica cannot replace maxStored, because it lags behind the states after a
+// crash.
 func (mgr *Manager) storedStates(
 	missing map[storage.RaftGroupID]metadata.PlacedReplica,
 ) (map[storage.ReplicaID]storage.State, error) {

@@ -86,7 +86,8 @@ func (r *Replicas) update(add map[storage.RaftGroupID]*localReplica, remove []st
 	changed := slices.AppendSeq(slices.Clone(remove), maps.Keys(add))
 	slices.Sort(changed)
 
-	// The ranges between the changes are copied in bulk, which is far cheaper than sorting the table.
+	// The ranges between the changes are copied in bulk, which is far cheaper than sorting the
+	// table.
 	from := 0
 	for _, s := range slices.Compact(changed) {
 		at, existed := slices.BinarySearch(before.raftGroups, s)
