@@ -51,7 +51,7 @@ func Command() *cobra.Command {
 	f.StringArrayVar(&q.Settings, "set", nil, "setting to apply to every node, as name=value (repeatable)")
 	f.BoolVar(&q.profile, "profile", false, "write a CPU profile of node 1 for each workload to --out")
 
-	c.AddCommand(compareCommand(), buildsCommand(), memoryCommand(),
+	c.AddCommand(compareCommand(), buildsCommand(), memoryCommand(), storeCommand(),
 		scaleCommand(), soakCommand(), growthCommand(), compactionCommand(), mirrorCommand(), networkCommand())
 	return c
 }
