@@ -36,6 +36,7 @@ type spaceState struct {
 	guard              *spaceguard.Guard
 	memTable, valueLog files.Preallocator
 	txnValueBytes      int64 // passed to setValue in the current transaction
+	txnValueLogBytes   int64 // the part of txnValueBytes that Badger stores in the value log
 }
 
 // newSpaceGuard returns a guard whose headroom holds a flushed memtable.
@@ -70,6 +71,9 @@ func (s *Store) SpaceGuard() *spaceguard.Guard { return s.space.guard }
 // setValue adds a value that may be large to txn, and counts it for awaitCommitSpace.
 func (s *Store) setValue(txn *badger.Txn, key, value []byte) error {
 	s.space.txnValueBytes += int64(len(value))
+	if len(value) >= valueThreshold {
+		s.space.txnValueLogBytes += int64(len(value))
+	}
 	return txn.Set(key, value)
 }
 
@@ -86,6 +90,7 @@ func (s *Store) awaitCommitSpace() {
 		})
 		if err == nil {
 			unallocated = 0
+			s.space.valueLog.CacheInHugePages(s.space.txnValueLogBytes)
 		}
 	}
 

@@ -394,6 +394,7 @@ func (s *Store) commitAtVersion(next uint64, f func(*badger.Txn) error, publish 
 
 	s.reclaim.superseded = s.reclaim.superseded[:0]
 	s.space.txnValueBytes = 0
+	s.space.txnValueLogBytes = 0
 
 	txn := s.db.NewTransactionAt(s.version, true)
 	defer txn.Discard()
