@@ -103,6 +103,7 @@ func (s *Store) Erase(ctx context.Context, started time.Time, commit func() erro
 	// completes the seal, so it must precede eraseValueLog.
 	s.writer.Lock()
 	compat.SealValueLog(s.db)
+	s.space.activeFileBytes = 0
 	s.writer.Unlock()
 	if err := commit(); err != nil {
 		return err

@@ -2,7 +2,6 @@ package badger
 
 import (
 	"bytes"
-	"cmp"
 	"errors"
 	"math"
 	"time"
@@ -154,7 +153,7 @@ func (s *Store) startMaintenance() {
 // jobByteLimit returns the bytes that the next job may rewrite. A transaction commits at most one job,
 // so merging keeps up only if the job is larger than the appends. The write buffer size bounds its memory.
 func (s *Store) jobByteLimit() int64 {
-	return baseJobBytes + min(s.maintenance.appendedBytes, cmp.Or(s.options.WriteBufferBytes, 4*baseJobBytes))
+	return baseJobBytes + min(s.maintenance.appendedBytes, s.options.WriteBufferBytes)
 }
 
 // takeResult returns the finished job, whose result the caller must commit, or else an empty job.

@@ -61,7 +61,8 @@ type Options struct {
 	// faster.
 	Advise Advise
 
-	// WriteBufferBytes limits each of the two write buffers of package wal. It defaults to 32 MiB.
+	// WriteBufferBytes limits each of the two write buffers of package wal. It defaults to 32 MiB,
+	// and is lowered to 256 MiB and to 1/256 of the file system.
 	WriteBufferBytes int64
 	// ErasureDeadline is the time within which package wal erases deleted entries. Zero disables
 	// erasure.
@@ -107,6 +108,30 @@ func valueLogBytesFor(capacity int64) int64 {
 	return min(max(capacity/maxValueLogFiles, minValueLogBytes), maxValueLogBytes)
 }
 
+const (
+	defaultWriteBufferBytes = 32 << 20
+	// maxWriteBufferBytes bounds the replay after a crash. Packs of smallPackBytes for 2,000 replicas
+	// fit in a buffer of this size, and a transaction cannot hold many more.
+	maxWriteBufferBytes = 256 << 20
+	// writeBufferDiskDivisor limits a buffer on a small file system, whose reserve must absorb a flush.
+	writeBufferDiskDivisor = 256
+)
+
+// writeBufferBytesFor returns the effective Options.WriteBufferBytes on a file system of the given
+// size. Either argument may be 0 if it is unknown.
+func writeBufferBytesFor(configured, capacity int64) int64 {
+	diskLimit := cmp.Or(capacity/writeBufferDiskDivisor, maxWriteBufferBytes)
+	return min(cmp.Or(configured, defaultWriteBufferBytes), diskLimit, maxWriteBufferBytes)
+}
+
+// badgerFileBytes returns the value log file size that Badger is given. Badger maps twice this size,
+// and then syncs and extends the file for every further value. A transaction starts anywhere within
+// ValueLogBytes, and can hold a write buffer and a maintenance job of about the same size.
+//
+// With large write buffers, the result exceeds ValueLogBytes. Space is freed sooner in small files,
+// so the store then seals the files itself; see sealFullValueLog.
+func (o *Options) badgerFileBytes() int64 { return max(o.ValueLogBytes, 2*o.WriteBufferBytes) }
+
 // capacityOf returns the size of the file system of dir, which need not exist yet, or 0.
 func capacityOf(dir string) int64 {
 	if total := files.DiskSpace(dir).Total; total > 0 || filepath.Dir(dir) == dir {
@@ -122,8 +147,11 @@ func setIfZero(field *int64, value int64) {
 }
 
 func (o *Options) setDefaults() {
+	capacity := capacityOf(o.Dir)
+	setIfZero(&o.ValueLogBytes, valueLogBytesFor(capacity))
+	o.WriteBufferBytes = writeBufferBytesFor(o.WriteBufferBytes, capacity)
+
 	setIfZero(&o.MemTableBytes, minMemTableBytes)
-	setIfZero(&o.ValueLogBytes, valueLogBytesFor(capacityOf(o.Dir)))
 	setIfZero(&o.inlineIndexKeys, defaultInlineIndexKeys)
 	setIfZero(&o.ExtentFileBytes, 128<<20)
 	if o.MergeDelay <= 0 {
@@ -199,7 +227,7 @@ func (o *Options) badgerOptions(log *failStopLogger) badger.Options {
 		WithBaseTableSize(max(4<<20, o.MemTableBytes/2)).
 		// Each flushed table overlaps all logs, so its compaction rewrites the entire base level.
 		WithBaseLevelSize(o.MemTableBytes).
-		WithValueLogFileSize(o.ValueLogBytes).
+		WithValueLogFileSize(o.badgerFileBytes()).
 		WithNumCompactors(2).
 		WithLogger(log)
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/badger/files"
+	"github.com/troupe-mq/troupe/storage/badger/internal/compat"
 	"github.com/troupe-mq/troupe/storage/badger/internal/extent"
 	"github.com/troupe-mq/troupe/storage/badger/internal/spaceguard"
 	"github.com/troupe-mq/troupe/storage/diskspace"
@@ -37,6 +38,7 @@ type spaceState struct {
 	memTable, valueLog files.Preallocator
 	txnValueBytes      int64 // passed to setValue in the current transaction
 	txnValueLogBytes   int64 // the part of txnValueBytes that Badger stores in the value log
+	activeFileBytes    int64 // of the values in the active value log file; see sealFullValueLog
 }
 
 // newSpaceGuard returns a guard whose headroom holds a flushed memtable.
@@ -98,6 +100,20 @@ func (s *Store) awaitCommitSpace() {
 	s.space.guard.Wait(unallocated)
 }
 
+// sealFullValueLog starts a new value log file after the current transaction, if that fills the
+// active file. Badger's own limit can be higher; see Options.badgerFileBytes.
+func (s *Store) sealFullValueLog() {
+	if s.options.badgerFileBytes() == s.options.ValueLogBytes {
+		return
+	}
+
+	s.space.activeFileBytes += s.space.txnValueLogBytes
+	if s.space.activeFileBytes > s.options.ValueLogBytes {
+		compat.ForceSealValueLog(s.db)
+		s.space.activeFileBytes = 0
+	}
+}
+
 // appendExtents appends to the extent files, and waits for space if the disk is completely full.
 func (s *Store) appendExtents(sources []extent.Source, class iosched.Class) (locations []extent.Location, err error) {
 	if len(sources) == 0 {
@@ -157,6 +173,9 @@ func (o *Options) spareBytes(space storage.DiskSpace) int64 {
 	}
 	return space.Free - 2*o.Watermarks.LowThreshold(space.Total)
 }
+
+// IsSpaceLow reports whether the last call to DiskSpace found less than twice the low watermark free.
+func (s *Store) IsSpaceLow() bool { return s.spaceLow.Load() }
 
 // hasSpaceFor reports whether the node can continue to replicate after a write of the given size.
 func (s *Store) hasSpaceFor(bytes int64) bool {

@@ -403,6 +403,7 @@ func (s *Store) commitAtVersion(next uint64, f func(*badger.Txn) error, publish 
 	}
 
 	s.awaitCommitSpace()
+	s.sealFullValueLog()
 	err := s.io.Do(s.txnClass, int(s.space.txnValueBytes), func() error { return txn.CommitAt(next, nil) })
 	if err != nil {
 		return fmt.Errorf("storage/badger: commit: %w", err)

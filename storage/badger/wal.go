@@ -179,6 +179,9 @@ func (s *Store) RaiseFloor(number uint64) error {
 // SyncFloor syncs the version recorded by RaiseFloor.
 func (s *Store) SyncFloor() error { return s.floor.sync() }
 
+// WriteBufferBytes returns the effective Options.WriteBufferBytes.
+func (s *Store) WriteBufferBytes() int64 { return s.options.WriteBufferBytes }
+
 // HasPendingCleanup reports whether deletions or other cleanup are waiting to be added to later
 // transactions.
 func (s *Store) HasPendingCleanup() bool { return s.cleanupPending.Load() }

@@ -17,7 +17,7 @@ type writeBuffer struct {
 	changed map[storage.ReplicaID]*replicaChange
 	node    *storage.Node
 	created time.Time
-	cost    storage.Cost // excluding reservedCost
+	cost    storage.Cost // excluding longAppendCost
 	bytes   int64        // total size of the WAL records and their decoded entries
 	writes  int          // number of WAL records
 	trims   bool         // contains a trim, which must be flushed to free space
@@ -58,7 +58,7 @@ func (b *writeBuffer) addedCost(w *writeBatch, i int) (cost storage.Cost) {
 
 // fits reports whether the buffer fits in one transaction after w is added.
 func (b *writeBuffer) fits(w *writeBatch) bool {
-	cost := b.cost.Plus(reservedCost)
+	cost := b.cost.Plus(b.longAppendCost())
 	for i := range w.appends {
 		cost = cost.Plus(b.addedCost(w, i))
 	}

@@ -174,7 +174,7 @@ func (s *Store) writeThrough(w writeBatch, run ioMode) error {
 func (b *writeBuffer) transactionsWith(w writeBatch, number uint64) []badger.Transaction {
 	t := b.transaction()
 	combines := !b.isEmpty() && len(w.appends) > 0
-	fits := !combines || b.cost.Plus(reservedCost).Plus(costOf(w.appends)).Fits()
+	fits := !combines || b.cost.Plus(b.longAppendCost()).Plus(costOf(w.appends)).Fits()
 	if !fits || b.conflictsWith(w) {
 		return []badger.Transaction{t, {Version: number, Appends: w.appends, Node: w.node}}
 	}

@@ -12,7 +12,8 @@
 //
 // The WAL consists of two segments in the store directory, one per buffer, which are reused after a
 // flush. Their first 4 MiB are zero-filled in advance, so that a sync writes no file system
-// metadata. With many busy replicas, the buffers and segments grow. Integers are little-endian:
+// metadata. With many busy replicas or at saturation, the buffers and segments grow.
+// Integers are little-endian:
 //
 //	file:    0                   10       18       22      4096
 //	         +-------------------+--------+--------+-------+----------+----------+----

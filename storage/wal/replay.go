@@ -67,7 +67,7 @@ func (l *recoveredLog) Scan(from uint64) (recovered, maxSeen uint64, err error) 
 	return recovered, maxSeen, nil
 }
 
-// replay adds the recovered records to the active buffer and calls flush whenever it is full. It
+// replay adds the recovered records to the active buffer and calls flush whenever it is due. It
 // skips suspect replicas, to preserve their data for diagnosis.
 func (s *Store) replay(recovered *recoveredLog, flush func() error) error {
 	for _, r := range recovered.records {
@@ -85,7 +85,7 @@ func (s *Store) replay(recovered *recoveredLog, flush func() error) error {
 			return fmt.Errorf("replay record %d: %w", r.number, err)
 		}
 
-		if s.isFull() || !s.active.canAdd(&w, effects) {
+		if s.isDue() || !s.active.canAdd(&w, effects) {
 			if err := flush(); err != nil {
 				return err
 			}

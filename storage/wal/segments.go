@@ -252,15 +252,29 @@ func (s *segmentWriter) rotate() {
 	s.offset = blockBytes
 }
 
+// shrink restores the initial size of both segments. Their records must have been flushed.
+func (s *segmentWriter) shrink() error {
+	s.grown = [2]int64{}
+	for _, f := range s.files {
+		if err := f.Truncate(segmentBytes); err != nil {
+			return fmt.Errorf("storage/wal: shrink segment: %w", err)
+		}
+	}
+	return nil
+}
+
 // erase durably clears both segments and restores their initial size. Their records must have been
 // flushed.
 func (s *segmentWriter) erase() error {
+	if err := s.shrink(); err != nil {
+		return err
+	}
+
 	zeros := s.alignedBuffer(1 << 20)
 	clear(zeros)
 
-	s.grown = [2]int64{}
 	for _, f := range s.files {
-		err := f.Truncate(segmentBytes)
+		var err error
 		for at := blockBytes; at < segmentBytes && err == nil; at += len(zeros) {
 			_, err = f.WriteAt(zeros[:min(len(zeros), segmentBytes-at)], int64(at))
 		}

@@ -21,7 +21,8 @@ type Store struct {
 	segments    *segmentWriter // nil if the WAL is disabled
 	disk        diskWrites
 	fatal       func(error)
-	bufferBytes int64 // see bufferLimit
+	bufferBytes int64         // size at which a due buffer is full
+	growthTime  time.Duration // maxGrowthTime, except in tests
 
 	dir        string
 	stopEraser func()                    // nil without an erasure deadline
@@ -92,7 +93,8 @@ func Open(o badger.Options) (*Store, error) {
 	s := newStore(base)
 	s.fatal = o.Fatal
 	s.dir = o.Dir
-	s.bufferBytes = bufferLimit(o.WriteBufferBytes, base.DiskSpace().Total)
+	s.bufferBytes = base.WriteBufferBytes()
+	s.growthTime = maxGrowthTime
 
 	// Flush before opening the segments. They are rewritten from the start, which destroys the only durable
 	// copy of any unflushed record.
@@ -453,6 +455,9 @@ func (s *Store) Close() error {
 	if s.segments != nil {
 		if err == nil && !s.active.isEmpty() {
 			err = s.writeThrough(writeBatch{}, blockWAL)
+		}
+		if err == nil {
+			err = s.segments.shrink() // the next Open reads the segments entirely
 		}
 		err = errors.Join(err, s.segments.close())
 	}

@@ -1,7 +1,6 @@
 package wal
 
 import (
-	"cmp"
 	"time"
 
 	"go.etcd.io/raft/v3/raftpb"
@@ -30,20 +29,25 @@ const (
 	maxRecordBytes = 4 << 20
 )
 
-// Flushing. The write buffer is flushed to Badger as one transaction when it is full. At
-// most two buffers exist, one per segment, so these limits also bound memory use and replay time.
+// Flushing. The write buffer is flushed to Badger as one transaction when it is due. At most two
+// buffers exist, one per segment, so the limits also bound memory use and replay time.
+//
+// A buffer that is due while the previous flush is still in flight grows until it is full. Only then
+// do writes wait. A saturated store thus forms larger packs, which need no merging, whereas any other
+// store has short flushes, which delay the WAL's writes less.
 const (
 	// segmentBytes is the initial size of each of the two WAL files. If its buffer is larger, a file
 	// grows in steps of segmentGrowthBytes, so that few writes wait for the allocation of blocks.
 	segmentBytes       = 4 << 20
 	segmentGrowthBytes = 1 << 20
-	// A buffer is full at replicaFlushBytes per changed replica, which is one I/O of a network volume.
-	// The result is between minFlushBytes and bufferLimit.
+	// A buffer is due at replicaFlushBytes per changed replica, which is one I/O of a network volume.
+	// The result is between minFlushBytes and maxFlushBytes.
 	replicaFlushBytes = 256 << 10
 	minFlushBytes     = 3 << 20
 	maxFlushBytes     = 32 << 20 // the default ballast has space for the replay of both buffers
-	// bufferDiskDivisor limits a buffer on a small file system, whose reserve must absorb a flush.
-	bufferDiskDivisor = 256
+	// maxGrowthTime is the age at which a due buffer is full, whatever the memory allows. The flush and
+	// the replay of a buffer therefore take about equally long on slow and fast disks.
+	maxGrowthTime = time.Second
 	// maxStagedBytes limits a buffer's staged packs, which recovery verifies.
 	maxStagedBytes = 64 << 20
 	// entryMemoryBytes is the size of a buffered entry in addition to its WAL record.
@@ -57,13 +61,19 @@ const (
 )
 
 // The cost of a buffer is replicaCost per changed replica, checkpointCost per checkpoint, and
-// reservedCost for the further packs of long appends. A full buffer needs fewer than 400 of those.
+// longAppendCost.
 var (
 	replicaCost    = (&storage.Append{Entries: []*raftpb.Entry{{}}}).Cost()
 	checkpointCost = (&storage.Append{}).Cost()
 	stagedPackCost = replicaCost // two keys, because a staged pack also divides the other entries
-	reservedCost   = storage.Cost{Keys: 512, Bytes: 32 << 10}
 )
+
+// longAppendCost returns the cost that b reserves for the further packs of long appends. Every
+// maxFlushBytes need fewer than 400 of those, even with one more record.
+func (b *writeBuffer) longAppendCost() storage.Cost {
+	steps := 1 + int(b.bytes/maxFlushBytes)
+	return storage.Cost{Keys: steps * 512, Bytes: steps * (32 << 10)}
+}
 
 // isLarge reports whether w must bypass the WAL because of its size.
 func (w *writeBatch) isLarge() bool {
@@ -78,28 +88,36 @@ func (w *writeBatch) isLarge() bool {
 func (w *writeBatch) fitsWhenStaged() bool {
 	keys := costOf(w.appends).Keys // none costs more than stagedPackCost
 	cost := storage.Cost{Keys: keys * stagedPackCost.Keys, Bytes: keys * stagedPackCost.Bytes}
-	return cost.Plus(reservedCost).Fits() && w.entryCount()*entryMemoryBytes <= maxRecordBytes
+	return cost.Plus(new(writeBuffer).longAppendCost()).Fits() && w.entryCount()*entryMemoryBytes <= maxRecordBytes
 }
 
-// bufferLimit returns the maximum size of a write buffer. Either argument may be 0 if it is unknown.
-func bufferLimit(configuredBytes, diskBytes int64) int64 {
-	diskLimit := cmp.Or(diskBytes/bufferDiskDivisor, maxFlushBytes)
-	limit := min(cmp.Or(configuredBytes, maxFlushBytes), diskLimit)
-	return min(max(limit, minFlushBytes), maxFlushBytes)
+// isDue reports whether the active buffer is large enough for a flush.
+func (s *Store) isDue() bool {
+	forReplicas := replicaFlushBytes * int64(len(s.active.changed))
+	limit := max(min(forReplicas, s.bufferBytes, maxFlushBytes), minFlushBytes)
+	return s.active.stagedBytes >= maxStagedBytes || s.active.bytes > limit
 }
 
 // isFull reports whether the active buffer must be flushed before it accepts another write.
 func (s *Store) isFull() bool {
-	forReplicas := replicaFlushBytes * int64(len(s.active.changed))
-	limit := max(min(forReplicas, s.bufferBytes), minFlushBytes)
-	return s.active.stagedBytes >= maxStagedBytes || s.active.bytes > limit
+	if !s.isDue() {
+		return false
+	}
+
+	// The ballast is too small for the replay of grown buffers, so growth needs free space.
+	b := s.active
+	atLimit := b.bytes > s.bufferBytes || b.stagedBytes >= maxStagedBytes
+	return atLimit || s.base.IsSpaceLow() || time.Since(b.created) >= s.growthTime
 }
 
 // shouldFlush reports whether to flush the active buffer. The caller must hold s.writer.
 func (s *Store) shouldFlush() bool {
 	// Starting a flush waits for the previous flush, and blocks all writes meanwhile. Only a full
 	// buffer is worth that delay.
-	return s.isFull() || (s.isCleanupDue() && s.isFlushIdle())
+	if !s.isFlushIdle() {
+		return s.isFull()
+	}
+	return s.isDue() || s.isCleanupDue()
 }
 
 // isCleanupDue reports whether deletions have waited too long for a flush. See cleanupDelay.

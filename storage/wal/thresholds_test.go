@@ -27,7 +27,7 @@ func TestRoutingIgnoresEarlierWrites(t *testing.T) {
 	}
 }
 
-func TestBufferFlushesOnlyWhenFull(t *testing.T) {
+func TestBufferFlushesOnlyWhenDue(t *testing.T) {
 	s, states := newTestStore(t)
 	for range 20 {
 		appendToAll(t, s, states, 10)
@@ -39,17 +39,6 @@ func TestBufferFlushesOnlyWhenFull(t *testing.T) {
 		buffered += largeEntryBytes + blockBytes + entryMemoryBytes
 		if flushed := s.active.isEmpty(); flushed != (buffered > minFlushBytes) {
 			t.Fatalf("after %d bytes: flushed = %v, threshold is %d", buffered, flushed, minFlushBytes)
-		}
-	}
-}
-
-func TestBufferLimit(t *testing.T) {
-	for _, c := range []struct{ configured, disk, want int64 }{
-		{0, 0, 32 << 20}, {1 << 30, 4 << 40, 32 << 20}, {16 << 20, 4 << 40, 16 << 20},
-		{16 << 20, 1 << 30, 4 << 20}, {1 << 20, 0, 3 << 20},
-	} {
-		if got := bufferLimit(c.configured, c.disk); got != c.want {
-			t.Errorf("%+v: got %d", c, got)
 		}
 	}
 }

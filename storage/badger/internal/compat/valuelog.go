@@ -48,11 +48,21 @@ func DatabaseOf(item *badger.Item) *badger.DB {
 // SealValueLog makes the next write start a new value log file when it ends, unless the active file
 // is empty. No write may be in progress.
 func SealValueLog(db *badger.DB) {
+	if *activeValueLogEntries(db) > 0 {
+		ForceSealValueLog(db)
+	}
+}
+
+// ForceSealValueLog is like SealValueLog, but also applies to an empty file, which the next write
+// is expected to fill.
+func ForceSealValueLog(db *badger.DB) {
 	// Badger has no public operation for this, but it starts a new file after a write if the entry
 	// count exceeds the maximum.
-	if entries := fields.numEntriesWritten.addr(fields.vlog.value(reflect.ValueOf(db))); *entries > 0 {
-		*entries = db.Opts().ValueLogMaxEntries + 1
-	}
+	*activeValueLogEntries(db) = db.Opts().ValueLogMaxEntries + 1
+}
+
+func activeValueLogEntries(db *badger.DB) *uint32 {
+	return fields.numEntriesWritten.addr(fields.vlog.value(reflect.ValueOf(db)))
 }
 
 // RemoveValueLog deletes the sealed value log file at path, and makes db close it. Badger's GC would

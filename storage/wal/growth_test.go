@@ -1,0 +1,182 @@
+package wal
+
+import (
+	"math"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/badger"
+	"github.com/troupe-mq/troupe/storage/diskspace"
+)
+
+// growthEntryBytes is small enough for the WAL.
+const growthEntryBytes = 60 << 10
+
+// holdFlush starts a flush that does not reach Badger until release is called. The active buffer is
+// then empty, and may grow to 64 MiB.
+func holdFlush(t *testing.T, s *Store, states []storage.State) (release func()) {
+	t.Helper()
+	s.bufferBytes = 64 << 20
+	s.growthTime = math.MaxInt64 // independent of the machine's speed
+
+	released := make(chan struct{})
+	release = sync.OnceFunc(func() { close(released) })
+	t.Cleanup(release)
+
+	commit := s.disk.commit
+	s.disk.commit = func(transaction badger.Transaction) error {
+		<-released
+		return commit(transaction)
+	}
+
+	for s.isFlushIdle() {
+		appendToAll(t, s, states, growthEntryBytes)
+	}
+	return release
+}
+
+// growBuffer writes until the active buffer exceeds the given size. It fails instead of waiting for
+// the flush.
+func growBuffer(t *testing.T, s *Store, states []storage.State, bytes int64) {
+	t.Helper()
+	watchdog := time.AfterFunc(time.Minute, func() { panic("a write is waiting for the flush in flight") })
+	defer watchdog.Stop()
+
+	for s.active.bytes <= bytes {
+		appendToAll(t, s, states, growthEntryBytes)
+	}
+}
+
+func TestGrownBufferSurvivesCrashAtEachFlush(t *testing.T) {
+	s, states := newTestStore(t)
+	release := holdFlush(t, s, states)
+	growBuffer(t, s, states, maxFlushBytes+minFlushBytes)
+
+	expectAllEntries := func(moment string) {
+		t.Helper()
+		got, suspect := openAndVerify(t, crashImage(t, s), growthEntryBytes)
+		if want := slices.Repeat([]uint64{states[0].Last.Index}, replicas); !slices.Equal(got, want) {
+			t.Errorf("crash %s: last indexes = %v, want %v", moment, got, want)
+		}
+		if suspect != 0 {
+			t.Errorf("crash %s: %d replicas are suspect, want 0", moment, suspect)
+		}
+	}
+
+	// crashImage waits for the flush, which must not happen while it is held.
+	held := s.lastFlush
+	s.lastFlush = nil
+	expectAllEntries("before the first flush")
+	s.lastFlush = held
+
+	release()
+	if err := s.waitForFlush(); err != nil {
+		t.Fatal(err)
+	}
+	expectAllEntries("between the flushes")
+
+	appendToAll(t, s, states, growthEntryBytes)
+	if !s.active.isEmpty() {
+		t.Fatalf("the next write left %d bytes in the active buffer, want a flush", s.active.bytes)
+	}
+	expectAllEntries("after the second flush")
+}
+
+func TestBufferStopsGrowing(t *testing.T) {
+	tests := []struct {
+		name       string
+		reachLimit func(*Store)
+	}{
+		{name: "at its memory limit", reachLimit: func(s *Store) { s.bufferBytes = s.active.bytes - 1 }},
+		{name: "after the growth time", reachLimit: func(s *Store) { s.growthTime = time.Since(s.active.created) }},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			s, states := newTestStore(t)
+			holdFlush(t, s, states)
+			growBuffer(t, s, states, minFlushBytes)
+			if s.shouldFlush() {
+				t.Fatal("writes wait for the flush although the buffer can grow")
+			}
+
+			test.reachLimit(s)
+
+			if !s.shouldFlush() {
+				t.Error("the buffer continues to grow")
+			}
+		})
+	}
+}
+
+// The ballast could not hold the replay of a grown buffer.
+func TestBufferDoesNotGrowOnNearlyFullDisk(t *testing.T) {
+	options := testOptions(t, t.TempDir())
+	options.Watermarks = diskspace.Watermarks{FreePercent: 100}
+	s, err := Open(options)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer s.Close()
+	if s.DiskSpace().Total == 0 {
+		t.Skip("the size of the file system is unknown")
+	}
+
+	s.growthTime = math.MaxInt64
+	s.active.bytes = minFlushBytes + 1
+
+	if !s.isFull() {
+		t.Error("a due buffer may grow, although the free space is below the watermark")
+	}
+}
+
+// Tiny entries need a key per storage.MaxPackEntries. If the buffer reserved too few keys, Badger
+// would reject the flush of acknowledged writes.
+func TestGrownBufferReservesKeysForLongAppends(t *testing.T) {
+	const entriesPerWrite = 30_000
+	b := newWriteBuffer()
+	state := storage.State{RaftGroup: 9, Replica: 1}
+
+	for number := uint64(1); b.bytes < 3*maxFlushBytes; number++ {
+		entries := make([]*raftpb.Entry, entriesPerWrite)
+		for i := range entries {
+			state.Last.Index++
+			entries[i] = &raftpb.Entry{Index: new(state.Last.Index)}
+		}
+		reserved := b.cost.Plus(replicaCost).Plus(b.longAppendCost())
+
+		b.add(number, writeBatch{appends: []storage.Append{{State: state, Entries: entries}}}, make([]appendEffect, 1), 0)
+
+		if actual := costOf(b.transaction().Appends); actual.Keys > reserved.Keys || actual.Bytes > reserved.Bytes {
+			t.Fatalf("a buffer of %d MiB costs %+v, but reserved %+v", b.bytes>>20, actual, reserved)
+		}
+	}
+}
+
+// Open reads both segments entirely, so grown segments would slow down a clean restart.
+func TestCloseShrinksGrownSegments(t *testing.T) {
+	s, states := newTestStore(t)
+	release := holdFlush(t, s, states)
+	growBuffer(t, s, states, 2*segmentBytes)
+	release()
+
+	if err := s.Close(); err != nil {
+		t.Fatal(err)
+	}
+
+	for _, name := range segmentNames {
+		info, err := os.Stat(filepath.Join(s.dir, name))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if info.Size() != segmentBytes {
+			t.Errorf("%s has %d bytes, want %d", name, info.Size(), segmentBytes)
+		}
+	}
+}
