@@ -70,7 +70,9 @@ func putRawPack(txn *badger.Txn, from, to uint64) error {
 		e.Data = append(e.Data, make([]byte, 1000)...)
 		entries = append(entries, e)
 	}
-	return new(Store).putPack(txn, &appendPacks(nil, 2, span{}, entries, placement{})[0])
+	pack := &appendPacks(nil, 2, span{}, entries, placement{})[0]
+	pack.encode()
+	return new(Store).putPack(txn, pack)
 }
 
 func mustOpen(t *testing.T, dir string) *Store {

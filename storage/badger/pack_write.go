@@ -2,6 +2,7 @@ package badger
 
 import (
 	"fmt"
+	"runtime"
 
 	"github.com/dgraph-io/badger/v4"
 	"go.etcd.io/raft/v3/raftpb"
@@ -9,6 +10,7 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/badger/internal/extent"
 	"github.com/troupe-mq/troupe/storage/iosched"
+	"github.com/troupe-mq/troupe/storage/panics"
 )
 
 // extentDirName is the subdirectory that holds the extent files.
@@ -91,6 +93,7 @@ type newPack struct {
 	packRef
 	placement
 	entries []*raftpb.Entry
+	encoded []byte // the Badger value, unless bulk is set; see encodePacks
 }
 
 // appendPacks divides the entries of s into packs.
@@ -151,13 +154,46 @@ func (s *Store) writeExtents(packs []newPack, class iosched.Class) error {
 	return nil
 }
 
-// putPack adds a pack, or the location of its extent, to txn.
-func (s *Store) putPack(txn *badger.Txn, p *newPack) error {
-	if p.bulk {
-		return txn.Set(p.key(), encodeLocation(p.extent))
+// Encoding precedes Badger's commit, so it lowers the write limit of the whole node. A large
+// transaction is therefore encoded by one goroutine per bytesPerEncoder, on at most half of the cores.
+const (
+	bytesPerEncoder = 4 << 20
+	maxEncoders     = 4 // encoding then takes less than a tenth of the commit
+)
+
+// encodePacks sets the encoded field of the packs that are Badger values.
+func (s *Store) encodePacks(packs []newPack) {
+	for i := range packs {
+		if p := &packs[i]; !p.bulk {
+			p.encoded = s.scratch.alloc(p.bytes)
+		}
 	}
 
-	value := p.encodeHeader(s.scratch.alloc(p.bytes), p.entries)
+	encoders := max(min(int(valueLogBytes(packs)/bytesPerEncoder), runtime.GOMAXPROCS(0)/2, maxEncoders), 1)
+	encodeShare := func(first int) {
+		for i := first; i < len(packs); i += encoders {
+			if p := &packs[i]; !p.bulk {
+				p.encode()
+			}
+		}
+	}
+
+	var helpers panics.Group
+	for first := 1; first < encoders; first++ {
+		helpers.Go(func() { encodeShare(first) })
+	}
+	encodeShare(0)
+	helpers.Wait()
+}
+
+// encode sets p.encoded, and reuses its memory if that is sufficient.
+func (p *newPack) encode() {
+	value := p.encoded[:0]
+	if cap(value) < p.bytes {
+		value = make([]byte, 0, p.bytes)
+	}
+
+	value = p.encodeHeader(value, p.entries)
 	for _, e := range p.entries {
 		value = append(value, e.Data...)
 	}
@@ -165,9 +201,17 @@ func (s *Store) putPack(txn *badger.Txn, p *newPack) error {
 	// The scratch buffer is reused. Without this, the padding could preserve the data of another
 	// entry beyond its erasure.
 	clear(value[len(value):p.bytes])
+	p.encoded = value[:p.bytes]
+}
+
+// putPack adds an encoded pack, or the location of its extent, to txn.
+func (s *Store) putPack(txn *badger.Txn, p *newPack) error {
+	if p.bulk {
+		return txn.Set(p.key(), encodeLocation(p.extent))
+	}
 
 	s.reclaim.pacer.RecordWrite(int64(p.bytes))
-	return s.setValue(txn, p.key(), value[:p.bytes])
+	return s.setValue(txn, p.key(), p.encoded)
 }
 
 // valueLogBytes returns the size of the packs that are written to the value log.

@@ -81,7 +81,6 @@ func (s *Store) commitUpdates(number uint64, updates replicaUpdates, f func(*bad
 	for r, u := range updates {
 		packs = s.packEntries(packs, r, u)
 	}
-	s.scratch.reset()
 	if err := s.writeExtents(packs, s.txnClass); err != nil {
 		return err
 	}
@@ -99,6 +98,9 @@ func (s *Store) commitUpdates(number uint64, updates replicaUpdates, f func(*bad
 		s.updateFor(updates, p.replica) // a pack must not be newer than its replica record
 		packs = append(packs, p)
 	}
+
+	s.scratch.reset()
+	s.encodePacks(packs)
 
 	err := s.commitAtVersion(number, func(txn *badger.Txn) error {
 		return errors.Join(s.putLogs(txn, updates, packs, job.obsolete), f(txn), s.putRelocated(txn, relocated))
@@ -300,12 +302,12 @@ func (s *scratchBuffer) reset() {
 	s.used = 0
 }
 
-// alloc returns an empty slice with capacity n.
+// alloc returns an empty slice with capacity n, or nil if the buffer is exhausted.
 func (s *scratchBuffer) alloc(n int) []byte {
 	from := s.used
 	s.used += n
 	if s.used > len(s.b) {
-		return make([]byte, 0, n)
+		return nil
 	}
 	return s.b[from:from:s.used]
 }
