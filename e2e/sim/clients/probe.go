@@ -21,6 +21,9 @@ const (
 	probeInterval = 700 * time.Millisecond
 	// probeTimeout is short, so that a leader with a very slow disk counts as unavailable.
 	probeTimeout = 500 * time.Millisecond
+	// probeMetadataTimeout also covers a response that waits for an election. A timeout would move
+	// the probe to another node, whereas a real client remains connected to an isolated one.
+	probeMetadataTimeout = probeTimeout + time.Second
 	// probedCoordinators is the number of group and transactional IDs. They differ only in the last
 	// digit, so they hash to consecutive coordinator partitions.
 	probedCoordinators = 3
@@ -97,10 +100,10 @@ func (p *Probe) alterConfig() bool {
 }
 
 func (p *Probe) produce(partition int32) bool {
-	m, ok := p.request(p.bootstrap, &kmsg.MetadataRequest{
-		Version: 9, Topics: []kmsg.MetadataRequestTopic{{Topic: &ProbePlan.Name}},
-	}).(*kmsg.MetadataResponse)
-	if !ok || m.Topics[0].ErrorCode != 0 {
+	request := &kmsg.MetadataRequest{Version: 9, Topics: []kmsg.MetadataRequestTopic{{Topic: &ProbePlan.Name}}}
+	response, err := p.client.Await(p.client.Send(p.bootstrap, request), probeMetadataTimeout)
+	m, ok := response.(*kmsg.MetadataResponse)
+	if err != nil || !ok || m.Topics[0].ErrorCode != 0 {
 		return false
 	}
 
