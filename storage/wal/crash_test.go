@@ -281,6 +281,12 @@ func TestReplayTwoFullSegments(t *testing.T) {
 	}
 }
 
+// scanRecords returns the valid records of a segment.
+func scanRecords(segment []byte, salt uint64) (all []record) {
+	_ = readerOf(segment).scan(salt, func(r record, _ []byte) { all = append(all, r) })
+	return all
+}
+
 // copyWAL copies the WAL segments and the FLOOR file to another directory.
 func copyWAL(t *testing.T, s *Store, to string) {
 	t.Helper()

@@ -32,7 +32,11 @@ func (s *Store) markSkipped(l *recoveredLog) error {
 
 	skipped := make(map[storage.ReplicaID]badger.SkippedWrites)
 	for _, r := range l.records {
-		w, _ := decodeBatch(r.body) // replay reports the error
+		w, err := r.load()
+		if err != nil {
+			return fmt.Errorf("read record %d: %w", r.number, err)
+		}
+
 		for _, a := range w.appends {
 			if id := a.State.Replica; suspect[id] != nil {
 				skipped[id] = badger.SkippedWrites{Appends: skipped[id].Appends + 1, Version: r.number}
@@ -95,16 +99,13 @@ func (s *Store) mayHoldSuspectWrites() bool {
 		return false
 	}
 
-	_, records, err := readSegments(s.dir)
-	if err != nil {
-		return true
-	}
-
+	found := false
 	isSuspect := func(a storage.Append) bool { return suspect[a.State.Replica] != nil }
-	return slices.ContainsFunc(records, func(r record) bool {
-		w, _ := decodeBatch(r.body) // salvage cannot use an invalid record either
-		return slices.ContainsFunc(w.appends, isSuspect)
+	_, err := scanSegments(s.dir, func(_ record, body []byte) {
+		w, _ := decodeBatch(body) // salvage cannot use an invalid record either
+		found = found || slices.ContainsFunc(w.appends, isSuspect)
 	})
+	return found || err != nil
 }
 
 // eraseUnreplayed deletes the retained segments and the markers once no replica is suspect.
@@ -149,14 +150,15 @@ func readIntactRecords(dir string) ([]badger.WALRecord, error) {
 
 	var all []badger.WALRecord
 	for _, b := range segments {
-		for _, r := range scanRecords(b, cmp.Or(saltOf(b), salt)) {
+		// The scan cannot fail, and its bodies remain valid, because the segment is in memory.
+		_ = readerOf(b).scan(cmp.Or(saltOf(b), salt), func(r record, body []byte) {
 			// If no header provides the salt, client data could be mistaken for a record.
-			if w, err := decodeBatch(r.body); err == nil && salt != 0 {
+			if w, err := decodeBatch(body); err == nil && salt != 0 {
 				staged := make([][]badger.StagedPack, len(w.appends))
 				copy(staged, w.staged)
 				all = append(all, badger.WALRecord{Version: r.number, Appends: w.appends, Staged: staged})
 			}
-		}
+		})
 	}
 
 	slices.SortFunc(all, func(a, b badger.WALRecord) int { return cmp.Compare(a.Version, b.Version) })

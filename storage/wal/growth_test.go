@@ -4,6 +4,7 @@ import (
 	"math"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"sync"
 	"testing"
@@ -87,6 +88,28 @@ func TestGrownBufferSurvivesCrashAtEachFlush(t *testing.T) {
 		t.Fatalf("the next write left %d bytes in the active buffer, want a flush", s.active.bytes)
 	}
 	expectAllEntries("after the second flush")
+}
+
+// A node can restart with less memory than its buffers had before the crash.
+func TestScanDoesNotLoadGrownSegments(t *testing.T) {
+	s, states := newTestStore(t)
+	holdFlush(t, s, states)
+	growBuffer(t, s, states, 10*segmentBytes)
+
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	recovered, _, err := (&recoveredLog{dir: s.dir}).Scan(s.base.DurableVersion())
+	runtime.ReadMemStats(&after)
+
+	if err != nil {
+		t.Fatal(err)
+	}
+	if want := s.DurableVersion(); recovered != want {
+		t.Errorf("recovered version = %d, want %d", recovered, want)
+	}
+	if got, limit := after.TotalAlloc-before.TotalAlloc, uint64(4*segmentBytes); got > limit {
+		t.Errorf("the scan allocated %d MiB, want at most %d MiB", got>>20, limit>>20)
+	}
 }
 
 func TestBufferStopsGrowing(t *testing.T) {

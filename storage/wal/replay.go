@@ -9,7 +9,7 @@ import (
 	"github.com/troupe-mq/troupe/storage/badger"
 )
 
-// recoveredLog holds the WAL contents read on open. It implements badger.WAL.
+// recoveredLog describes the WAL contents found on open. It implements badger.WAL.
 type recoveredLog struct {
 	dir     string
 	salt    uint64
@@ -35,32 +35,38 @@ func (l *recoveredLog) StagedPacks() []badger.StagedPack { return l.staged }
 //
 // After any other gap, maxSeen exceeds recovered, which the caller treats as lost writes.
 func (l *recoveredLog) Scan(from uint64) (recovered, maxSeen uint64, err error) {
-	salt, scanned, err := readSegments(l.dir)
+	type candidate struct {
+		record
+		overtakes uint64
+		staged    []badger.StagedPack
+	}
+
+	var candidates []candidate
+	l.salt, err = scanSegments(l.dir, func(r record, body []byte) {
+		maxSeen = max(maxSeen, r.number)
+		if r.number > from {
+			w, _ := decodeBatch(body) // replay reports the error
+			candidates = append(candidates, candidate{r, w.overtakes, slices.Concat(w.staged...)})
+		}
+	})
 	if err != nil {
 		return 0, 0, fmt.Errorf("storage/wal: %w", err)
 	}
-	l.salt = salt
-	slices.SortFunc(scanned, func(a, b record) int { return cmp.Compare(a.number, b.number) })
+	slices.SortFunc(candidates, func(a, b candidate) int { return cmp.Compare(a.number, b.number) })
 
 	recovered = from
 	var missing uint64 // a direct write that did not become durable, or 0
-	for _, r := range scanned {
-		maxSeen = max(maxSeen, r.number)
-		if r.number <= recovered {
-			continue
-		}
-
-		w, _ := decodeBatch(r.body) // replay reports the error
-		skipsDirectWrite := w.overtakes == recovered+1 && r.number == recovered+2
+	for _, r := range candidates {
+		skipsDirectWrite := r.overtakes == recovered+1 && r.number == recovered+2
 		if missing == 0 && skipsDirectWrite {
-			missing = w.overtakes
+			missing = r.overtakes
 			recovered++
 		}
 
 		// A later record that does not overtake the missing write proves that it had been durable.
-		if r.number == recovered+1 && (missing == 0 || w.overtakes == missing) {
-			l.records = append(l.records, r)
-			l.staged = append(l.staged, slices.Concat(w.staged...)...)
+		if r.number == recovered+1 && (missing == 0 || r.overtakes == missing) {
+			l.records = append(l.records, r.record)
+			l.staged = append(l.staged, r.staged...)
 			recovered++
 		}
 	}
@@ -71,7 +77,7 @@ func (l *recoveredLog) Scan(from uint64) (recovered, maxSeen uint64, err error) 
 // skips suspect replicas, to preserve their data for diagnosis.
 func (s *Store) replay(recovered *recoveredLog, flush func() error) error {
 	for _, r := range recovered.records {
-		w, err := decodeBatch(r.body)
+		w, err := r.load()
 		if err != nil {
 			return fmt.Errorf("replay record %d: %w", r.number, err)
 		}
@@ -91,7 +97,7 @@ func (s *Store) replay(recovered *recoveredLog, flush func() error) error {
 			}
 		}
 
-		s.active.add(r.number, w, effects, alignToBlock(recordHeaderBytes+len(r.body)))
+		s.active.add(r.number, w, effects, alignToBlock(r.bytes))
 		s.lastSeq.Store(r.number)
 	}
 	return nil

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"unsafe"
@@ -35,78 +34,6 @@ type segmentWriter struct {
 	current int    // index of the active file
 	offset  int64  // of the next record
 	buffer  []byte // reusable block-aligned write buffer
-}
-
-// record is a WAL record read from disk.
-type record struct {
-	number uint64
-	body   []byte
-}
-
-// readSegments returns the salt and the unsorted records of the WAL in dir, without modifying it.
-// The salt is 0 if neither segment has a valid header.
-func readSegments(dir string) (salt uint64, all []record, err error) {
-	var contents [2][]byte
-	for i, name := range segmentNames {
-		b, err := os.ReadFile(filepath.Join(dir, name))
-		if err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return 0, nil, err
-		}
-		contents[i] = b
-
-		// The segments share their salt, so one intact header suffices to read both.
-		if s := saltOf(b); s != 0 {
-			salt = s
-		}
-	}
-	if salt == 0 {
-		return 0, nil, nil
-	}
-
-	for _, b := range contents {
-		all = append(all, scanRecords(b, salt)...)
-	}
-	return salt, all, nil
-}
-
-// saltOf returns the salt in a segment header, or 0 if the header is invalid.
-func saltOf(b []byte) uint64 {
-	const saltAt = len(magic)
-	const checksumAt = saltAt + 8
-	if len(b) < checksumAt+4 || string(b[:saltAt]) != magic {
-		return 0
-	}
-	if crc32.Checksum(b[:checksumAt], castagnoli) != binary.LittleEndian.Uint32(b[checksumAt:]) {
-		return 0
-	}
-	return binary.LittleEndian.Uint64(b[saltAt:])
-}
-
-// scanRecords returns all valid records in a segment. It continues past corrupt and stale records,
-// because a later record can prove that an invalid one was durable rather than torn.
-func scanRecords(b []byte, salt uint64) (all []record) {
-	for at := blockBytes; at+recordHeaderBytes <= len(b); {
-		r, ok := parseRecord(b[at:], salt)
-		if !ok {
-			at += blockBytes
-			continue
-		}
-		all = append(all, r)
-		at += alignToBlock(recordHeaderBytes + len(r.body))
-	}
-	return all
-}
-
-// parseRecord decodes and verifies the record at the start of b.
-func parseRecord(b []byte, salt uint64) (r record, ok bool) {
-	length := int(binary.LittleEndian.Uint32(b[16:]))
-	if binary.LittleEndian.Uint64(b) != salt || length > len(b)-recordHeaderBytes {
-		return r, false
-	}
-
-	encoded := b[:recordHeaderBytes+length]
-	r = record{number: binary.LittleEndian.Uint64(b[8:]), body: encoded[recordHeaderBytes:]}
-	return r, recordChecksum(encoded) == binary.LittleEndian.Uint32(b[20:])
 }
 
 // recordChecksum returns the CRC-32C of a record's number, length and body.

@@ -461,7 +461,7 @@ func TestSkippedWritesSurviveSecondFault(t *testing.T) {
 	image := newStoreWithUnflushedWrites(t)
 	for _, f := range []fault{
 		{kind: "rename unreplayed-N-wal-N.log", number: 1, errno: unix.ENOSPC},
-		{kind: "read wal-N.log", number: 5, always: true, errno: unix.EIO}, // after the scan
+		{kind: "pread wal-N.log", number: 5, always: true, errno: unix.EIO}, // after the scan
 	} {
 		t.Run(f.String(), func(t *testing.T) {
 			dir := copyDir(t, image)
@@ -497,7 +497,7 @@ func TestOpenWithUnreadableLogTail(t *testing.T) {
 	if err := errors.Join(s.WriteNode(storage.Node{NodeID: 3}), s.Write([]storage.Append{a}), s.Close()); err != nil {
 		t.Fatal(err)
 	}
-	log := fault{kind: "read wal-N.log", number: 1, errno: unix.EIO}
+	log := fault{kind: "pread wal-N.log", number: 1, errno: unix.EIO}
 	for _, c := range []struct {
 		fault
 		exits, corrupt bool
@@ -543,7 +543,7 @@ func TestOpenIgnoresUnreadableDisabledWAL(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	r := runFaultChild(t, dir, 1, 1, fault{kind: "read wal-N.log", number: 1, errno: unix.EIO})
+	r := runFaultChild(t, dir, 1, 1, fault{kind: "pread wal-N.log", number: 1, errno: unix.EIO})
 	if r.hung || len(r.corruptions) > 0 || strings.Contains(r.stderr, "ended:") {
 		t.Errorf("hung: %v, corruption: %v\n%s", r.hung, r.corruptions, r.stderr)
 	}
