@@ -7,7 +7,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
+	"os"
+	"os/exec"
 	"path/filepath"
+	"sync/atomic"
 	"syscall"
 	"testing"
 
@@ -151,4 +155,46 @@ func TestFullDiskRestartsRepeatedlyWithBallast(t *testing.T) {
 		s.expectEntries(i)
 		s.must(s.Close())
 	}
+}
+
+func TestReplayOnFullDiskWaitsForSpace(t *testing.T) {
+	// Crash with 12 MiB of unflushed writes.
+	crashed, states := newTestStore(t)
+	holdFlush(t, crashed, states)
+	growBuffer(t, crashed, states, 9<<20)
+	s := newSmallStore(t, 0)
+	copyStore := exec.Command("cp", "-r", "--sparse=always", crashed.dir, s.options.Dir)
+	if output, err := copyStore.CombinedOutput(); err != nil {
+		t.Fatalf("copy the store: %v: %s", err, output)
+	}
+
+	// Leave enough space to open Badger, but not for the replay.
+	reserved := filepath.Join(s.disk, "reserved")
+	s.must(os.WriteFile(reserved, make([]byte, 17<<20), 0o600))
+	free := smalldisk.Fill(t, s.disk)
+	s.must(os.Remove(reserved))
+
+	logs := new(pauseDetector)
+	s.options.Logger = slog.New(slog.NewTextHandler(logs, nil))
+	opened := make(chan error, 1)
+	go func() { opened <- s.open() }()
+	polltest.Until(t, "the replay reports the full disk", logs.paused.Load)
+
+	free()
+
+	s.must(<-opened)
+	if got, want := s.replicaStatus(1).State.Last, states[0].Last; got != want {
+		t.Errorf("last entry = %+v, want %+v", got, want)
+	}
+	s.must(s.Close())
+}
+
+// pauseDetector is a log destination that detects a write that waits for disk space.
+type pauseDetector struct{ paused atomic.Bool }
+
+func (d *pauseDetector) Write(line []byte) (int, error) {
+	if bytes.Contains(line, []byte("pausing writes until space is freed")) {
+		d.paused.Store(true)
+	}
+	return len(line), nil
 }

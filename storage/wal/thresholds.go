@@ -44,7 +44,7 @@ const (
 	// The result is between minFlushBytes and maxFlushBytes.
 	replicaFlushBytes = 256 << 10
 	minFlushBytes     = 3 << 20
-	maxFlushBytes     = 32 << 20 // the default ballast has space for the replay of both buffers
+	maxFlushBytes     = 32 << 20
 	// maxGrowthTime is the age at which a due buffer is full, whatever the memory allows. The flush and
 	// the replay of a buffer therefore take about equally long on slow and fast disks.
 	maxGrowthTime = time.Second
@@ -104,7 +104,7 @@ func (s *Store) isFull() bool {
 		return false
 	}
 
-	// The ballast is too small for the replay of grown buffers, so growth needs free space.
+	// The replay of grown buffers would far exceed the ballast, so growth needs free space.
 	b := s.active
 	atLimit := b.bytes > s.bufferBytes || b.stagedBytes >= maxStagedBytes
 	return atLimit || s.base.IsSpaceLow() || time.Since(b.created) >= s.growthTime
