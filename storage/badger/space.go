@@ -92,7 +92,7 @@ func (s *Store) awaitCommitSpace() {
 		})
 		if err == nil {
 			unallocated = 0
-			s.space.valueLog.CacheInHugePages(s.space.txnValueLogBytes)
+			s.space.valueLog.CacheInLargeFolios(s.space.txnValueLogBytes)
 		}
 	}
 

@@ -37,5 +37,5 @@ type Preallocator struct{}
 // Extend is unsupported on this platform.
 func (*Preallocator) Extend(string, int64) error { return errors.ErrUnsupported }
 
-// CacheInHugePages has no effect on this platform.
-func (*Preallocator) CacheInHugePages(int64) {}
+// CacheInLargeFolios has no effect on this platform.
+func (*Preallocator) CacheInLargeFolios(int64) {}
