@@ -108,7 +108,8 @@ type downloadBudget struct {
 	free      chan struct{}    // one element per MiB
 }
 
-// downloadBudgetMiB is exceeded only by two segments that each need more than half of it.
+// downloadBudgetMiB is the capacity of a downloadBudget. A segment is charged at most half of it, so
+// that any segment can proceed. The real memory use exceeds the budget only with such large segments.
 const downloadBudgetMiB = 32
 
 func (r Repository) newDownloadBudget() downloadBudget {

@@ -70,7 +70,8 @@ func Plan(image *metadata.Image, usable func(metadata.NodeID) bool) []Move {
 	return computePlan(planInput{image: image, usable: usable})
 }
 
-// planInput holds the inputs of computePlan.
+// planInput describes the cluster to be planned: its current placement, and the nodes that may
+// receive replicas.
 type planInput struct {
 	image    *metadata.Image
 	usable   func(metadata.NodeID) bool

@@ -29,8 +29,11 @@ func (p *Parsed) InheritedIdentity() (plain, normalized Digest) {
 	return id.plain, id.normalized
 }
 
-// MessageIndexes returns a digest of the indexes with which p decodes Protobuf records. ambiguous
-// reports that p is source to which protoc assigns other indexes. Other types return zero values.
+// MessageIndexes returns a digest of the indexes by which a Protobuf record names its message type in
+// p. Schemas of other types return zero values.
+//
+// Map fields and groups generate nested messages. protoc counts these when it numbers the declared
+// messages, but a parser of the source does not. ambiguous reports that the two numberings of p differ.
 func (p *Parsed) MessageIndexes() (indexes Digest, ambiguous bool) {
 	if s, ok := p.typed.(*protobufSchema); ok {
 		return s.indexes, s.ambiguous

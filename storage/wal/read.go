@@ -102,7 +102,7 @@ func (s *Store) ReadEntries(
 	}
 }
 
-// readRequest holds the arguments of ReadEntries.
+// readRequest selects the entries [lo, hi) of one replica, up to maxBytes of data.
 type readRequest struct {
 	base             *badger.Store
 	replica          storage.ReplicaID

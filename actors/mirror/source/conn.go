@@ -14,8 +14,9 @@ import (
 	"github.com/troupe-mq/troupe/protocol"
 )
 
-// Other responses than fetches and lists, such as handshakes and offset lookups, are limited by the
-// request size.
+// Most responses, such as those to handshakes and offset lookups, grow only with their request. They
+// may have baseResponseBytes, plus responseFactor times the size of the request. Fetches and lists
+// have their own limits.
 const (
 	baseResponseBytes = 64 << 10
 	responseFactor    = 4
