@@ -1,6 +1,7 @@
 package steady
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"crypto/tls"
@@ -59,6 +60,7 @@ type compareOptions struct {
 	options
 	rounds        int
 	systems, only []string
+	networkFile   string
 
 	javaVersion  string
 	tlsListener  cluster.Option
@@ -82,6 +84,8 @@ func compareCommand() *cobra.Command {
 	f.IntVar(&o.JITFactor, "jit-factor", 1, "multiplier of the JIT warm-up limits; 0 warms up for two windows")
 	f.StringSliceVar(&o.only, "only", workloadNames(), "workloads to run")
 	f.StringSliceVar(&o.Brokers, "brokers", nil, "saturate and measure this existing cluster instead (host:port)")
+	f.StringVar(&o.networkFile, "network-results", "",
+		"network.json of the network benchmark, whose main results are added to the summary plot")
 	c.MarkFlagsMutuallyExclusive("brokers", "systems")
 	c.MarkFlagsMutuallyExclusive("brokers", "volume")
 
@@ -203,6 +207,16 @@ func (o *compareOptions) saveComparison(c *comparison) error {
 	if len(bars) == 0 {
 		return nil
 	}
+
+	if o.networkFile != "" {
+		var network networkReport
+		text, err := os.ReadFile(o.networkFile)
+		if err := cmp.Or(err, json.Unmarshal(text, &network)); err != nil {
+			return fmt.Errorf("--network-results: %w", err)
+		}
+		bars = append(bars, network.summaryBars()...)
+	}
+
 	path := filepath.Join(o.out, o.reportName("summary")+".svg")
 	return os.WriteFile(path, []byte(renderSummary(bars)), 0o644)
 }

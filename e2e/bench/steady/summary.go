@@ -4,15 +4,17 @@ import (
 	"cmp"
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 )
 
-// Sections of the summary plot. Higher values are better only for throughput.
+// Sections of the summary plot.
 const (
 	throughputSection = "Throughput"
 	latencySection    = "Latency"
 	memorySection     = "Memory of three nodes"
 	recoverySection   = "Recovery from a crash"
+	networkSection    = "Links of 100 Mbit/s, against tuned Kafka"
 )
 
 // summaryRow selects a result for the plot in the project's README.
@@ -41,6 +43,9 @@ var summaryRows = []summaryRow{
 	{recoverySection, "crash.stall", "Longest producer stall", "s", ""},
 }
 
+// networkSummaryKeys selects the results of the network benchmark, likewise regardless of the winner.
+var networkSummaryKeys = []string{"transaction", "one.throughput", "one.quiet", "catch-up.time"}
+
 // summaryBar holds the positive medians of a row.
 type summaryBar struct {
 	summaryRow
@@ -49,7 +54,8 @@ type summaryBar struct {
 
 // advantage returns the factor by which Troupe is better than Kafka. It is below 1 for a loss.
 func (b summaryBar) advantage() float64 {
-	if b.section == throughputSection {
+	higherIsBetter := strings.HasSuffix(b.unit, "/s")
+	if higherIsBetter {
 		return b.troupe / b.kafka
 	}
 	return b.kafka / b.troupe
@@ -67,6 +73,22 @@ func (c *comparison) summaryBars() (bars []summaryBar) {
 		// A workload that completed no operations has no ratio. The full report warns about it.
 		bar := summaryBar{summaryRow: r, troupe: median(values), kafka: median(baseline)}
 		if bar.troupe > 0 && bar.kafka > 0 {
+			bars = append(bars, bar)
+		}
+	}
+	return bars
+}
+
+// summaryBars returns the selected rows for which Troupe and tuned Kafka have a result. Kafka's
+// defaults do not suit such links, so they would be an unfair baseline.
+func (r *networkReport) summaryBars() (bars []summaryBar) {
+	for _, row := range r.rows() {
+		bar := summaryBar{
+			summaryRow: summaryRow{section: networkSection, key: row.key, title: row.title, unit: row.unit},
+			troupe:     r.Values[troupe][row.key],
+			kafka:      r.Values[kafkaTuned][row.key],
+		}
+		if slices.Contains(networkSummaryKeys, row.key) && bar.troupe > 0 && bar.kafka > 0 {
 			bars = append(bars, bar)
 		}
 	}

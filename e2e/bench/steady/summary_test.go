@@ -40,6 +40,24 @@ func TestSummaryShowsWinsAndLossesOfMeasuredRows(t *testing.T) {
 	}
 }
 
+func TestSummaryComparesNetworkResultsWithTunedKafka(t *testing.T) {
+	report := &networkReport{Values: map[string]map[string]float64{
+		troupe:     {"transaction": 400, "one.throughput": 12, "one.quiet": 200, "catch-up.time": 12, "record": 72},
+		kafkaTuned: {"transaction": 800, "one.throughput": 3, "one.quiet": 100, "catch-up.time": 9, "record": 74},
+		kafka:      {"transaction": 900, "one.throughput": 1, "one.quiet": 5000, "catch-up.time": 11, "record": 73},
+	}}
+
+	got := map[string]float64{}
+	for _, bar := range report.summaryBars() {
+		got[bar.key] = bar.advantage()
+	}
+
+	want := map[string]float64{"transaction": 2, "one.throughput": 4, "one.quiet": 0.5, "catch-up.time": 0.75}
+	if !maps.Equal(got, want) {
+		t.Errorf("advantages are %v, want %v", got, want)
+	}
+}
+
 // A mistyped key would silently remove its bar.
 func TestSummaryRowsExistInReport(t *testing.T) {
 	for _, s := range summaryRows {
