@@ -30,7 +30,7 @@ type benchGroup struct {
 }
 
 func newBenchGroup(b testing.TB, read func() bool) *benchGroup {
-	t := &benchGroup{
+	g := &benchGroup{
 		b:       b,
 		read:    read,
 		members: map[storage.ReplicaID]*Replica{},
@@ -43,6 +43,7 @@ func newBenchGroup(b testing.TB, read func() bool) *benchGroup {
 		if err := disk.Write([]storage.Append{initial}); err != nil {
 			b.Fatal(err)
 		}
+
 		r, err := Open(Config{
 			State:      initial.State,
 			Checkpoint: initial.Checkpoint,
@@ -54,14 +55,15 @@ func newBenchGroup(b testing.TB, read func() bool) *benchGroup {
 		if err != nil {
 			b.Fatal(err)
 		}
-		t.members[id], t.disks[id] = r, disk
+		g.members[id], g.disks[id] = r, disk
 	}
-	t.members[1].Campaign()
-	t.stabilize(1)
-	if !t.members[1].Status().Established {
+
+	g.members[1].Campaign()
+	g.stabilize(1)
+	if !g.members[1].Status().Established {
 		b.Fatal("replica 1 is not the leader")
 	}
-	return t
+	return g
 }
 
 // stabilize executes effects, starting at member id, until none remain.
@@ -73,12 +75,14 @@ func (g *benchGroup) stabilize(id storage.ReplicaID) {
 	if len(fx.Writes) == 0 && len(fx.Messages) == 0 {
 		return
 	}
+
 	g.sent += len(fx.Messages)
 	for _, m := range fx.Messages {
 		if err := g.members[storage.ReplicaID(m.GetTo())].Step(m); err != nil {
 			g.b.Fatal(err)
 		}
 	}
+
 	for _, w := range fx.Writes {
 		if err := g.disks[id].Write([]storage.Append{w}); err != nil {
 			g.b.Fatal(err)
@@ -87,6 +91,7 @@ func (g *benchGroup) stabilize(id storage.ReplicaID) {
 			g.b.Fatal(err)
 		}
 	}
+
 	for other := range g.members {
 		g.stabilize(other)
 	}
@@ -94,14 +99,20 @@ func (g *benchGroup) stabilize(id storage.ReplicaID) {
 
 // BenchmarkCommit measures the path from proposal to apply on the leader for several batch sizes.
 func BenchmarkCommit(b *testing.B) {
-	for _, c := range []struct{ entries, size int }{{1, 1 << 10}, {1, 16 << 10}, {1, 128 << 10}, {16, 1 << 10}} {
+	for _, c := range []struct{ entries, size int }{
+		{entries: 1, size: 1 << 10},
+		{entries: 1, size: 16 << 10},
+		{entries: 1, size: 128 << 10},
+		{entries: 16, size: 1 << 10},
+	} {
 		b.Run(fmt.Sprintf("%dx%dKiB", c.entries, c.size>>10), func(b *testing.B) {
-			t := newBenchGroup(b, func() bool { return false })
-			leader := t.members[1]
+			g := newBenchGroup(b, func() bool { return false })
+			leader := g.members[1]
 			all := make([][]byte, c.entries)
 			for i := range all {
 				all[i] = make([]byte, c.size)
 			}
+
 			b.SetBytes(int64(c.entries * c.size))
 			b.ReportAllocs()
 			for b.Loop() {
@@ -109,7 +120,7 @@ func BenchmarkCommit(b *testing.B) {
 				if !ok {
 					b.Fatal("a proposal was dropped")
 				}
-				t.stabilize(1)
+				g.stabilize(1)
 				if got, want := leader.Status().Applied, first+uint64(c.entries)-1; got != want {
 					b.Fatalf("got applied index %d, want %d", got, want)
 				}

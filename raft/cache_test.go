@@ -65,7 +65,8 @@ func (f *cacheFixture) receive(n int, commit bool) {
 	}
 	for i := range uint64(n) {
 		index := previous.Index + 1 + i
-		m.Entries = append(m.Entries, &raftpb.Entry{Term: m.Term, Index: &index, Data: make([]byte, cacheTestEntryBytes)})
+		entry := &raftpb.Entry{Term: m.Term, Index: &index, Data: make([]byte, cacheTestEntryBytes)}
+		m.Entries = append(m.Entries, entry)
 	}
 	if commit {
 		m.Commit = new(previous.Index + uint64(n))
@@ -93,7 +94,7 @@ func (f *cacheFixture) stabilize() {
 func (f *cacheFixture) requireAllApplied() {
 	f.t.Helper()
 	if s := f.replica.Status(); s.Applied != s.Last {
-		f.t.Fatalf("applied index %d of %d", s.Applied, s.Last)
+		f.t.Fatalf("got applied index %d, want the last index %d", s.Applied, s.Last)
 	}
 }
 
@@ -120,14 +121,20 @@ func TestCacheBorrowsMemoryUntilEntriesAreApplied(t *testing.T) {
 			f := newCacheFixture(t, test.maxLoan)
 
 			f.receive(5, false)
-			if cached := f.replica.log.cacheBytes; f.loan != test.wantLoan || cached != cacheTestEntryBytes+f.loan {
-				t.Errorf("cached %d bytes with a loan of %d, want a loan of %d", cached, f.loan, test.wantLoan)
+			if f.loan != test.wantLoan {
+				t.Errorf("before the commit: got a loan of %d bytes, want %d", f.loan, test.wantLoan)
+			}
+			if got, want := f.replica.log.cacheBytes, cacheTestEntryBytes+f.loan; got != want {
+				t.Errorf("before the commit: cached %d bytes, want %d (the limit and the loan)", got, want)
 			}
 
 			f.receive(0, true)
 			f.requireAllApplied()
-			if f.loan != 0 || (f.reads > 0) != test.wantReads {
-				t.Errorf("after the commit: loan of %d bytes, %d reads from the store", f.loan, f.reads)
+			if f.loan != 0 {
+				t.Errorf("after the commit: got a loan of %d bytes, want 0", f.loan)
+			}
+			if (f.reads > 0) != test.wantReads {
+				t.Errorf("after the commit: got %d reads from the store, want any: %t", f.reads, test.wantReads)
 			}
 		})
 	}
@@ -140,7 +147,10 @@ func TestCacheReturnsLoanWithoutLeader(t *testing.T) {
 	f.replica.Campaign()
 	f.stabilize()
 
-	if cached := f.replica.log.cacheBytes; f.loan != 0 || cached > cacheTestEntryBytes {
-		t.Errorf("cached %d bytes with a loan of %d, although no commit is expected", cached, f.loan)
+	if f.loan != 0 {
+		t.Errorf("got a loan of %d bytes although no commit is expected, want 0", f.loan)
+	}
+	if cached := f.replica.log.cacheBytes; cached > cacheTestEntryBytes {
+		t.Errorf("cached %d bytes, want at most %d", cached, cacheTestEntryBytes)
 	}
 }

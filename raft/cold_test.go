@@ -4,28 +4,35 @@ import "testing"
 
 // Only followers without readers mark their writes as cold.
 func TestWritesAreColdOnFollowersWithoutReaders(t *testing.T) {
-	for _, read := range []bool{false, true} {
-		w := newSimGroup(t, 1, false)
-		if w.readerPeriod = 0; read {
-			w.readerPeriod = 1 << 40
+	for _, hasReaders := range []bool{false, true} {
+		g := newSimGroup(t, 1, false)
+		g.readerPeriod = 0
+		if hasReaders {
+			g.readerPeriod = 1 << 40
 		}
-		w.runUntilIdle()
-		for _, m := range w.members {
-			w.propose(m)
-			w.processReady(m)
+		g.runUntilIdle()
+
+		for _, m := range g.members {
+			g.propose(m)
+			g.processReady(m)
 		}
+
+		// Inspect the queued writes until every member has submitted one.
 		seen := map[*member]bool{}
-		for steps := 0; len(seen) < len(w.members); steps++ {
-			for _, m := range w.members {
+		for steps := 0; len(seen) < len(g.members); steps++ {
+			for _, m := range g.members {
 				for _, a := range m.queue {
 					seen[m] = true
-					if role := m.replica.Status().Role; a.Cold != (role != Leader && !read) {
-						t.Fatalf("follower reads %v, role %v: unexpected Cold = %v", read, role, a.Cold)
+					role := m.replica.Status().Role
+					if want := role != Leader && !hasReaders; a.Cold != want {
+						t.Fatalf("%s, readers %t: got Cold = %t, want %t", roleNames[role], hasReaders, a.Cold, want)
 					}
 				}
 			}
-			if w.step(false); steps > 100_000 {
-				t.Fatalf("only %d members submitted a write", len(seen))
+
+			g.step(false)
+			if steps > 100_000 {
+				t.Fatalf("%d members submitted a write, want %d", len(seen), len(g.members))
 			}
 		}
 	}

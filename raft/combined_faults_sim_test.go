@@ -19,20 +19,29 @@ func TestSimCombinedFaultsLoseNoWrites(t *testing.T) {
 	if *firstSeed == 0 {
 		all = append(all, regressionSeeds...)
 	}
+
 	for _, seed := range all {
 		t.Run(fmt.Sprintf("seed=%d", seed), func(t *testing.T) {
-			w := newCombinedFaultSim(t, seed)
+			sim := newCombinedFaultSim(t, seed)
 			for range 4_000 {
-				w.step()
+				sim.step()
 			}
-			w.stalled, w.partitionSide = nil, nil
-			w.heal()
-			acked, changes = acked+len(w.acked), changes+w.changes
+
+			sim.stalled, sim.partitionSide = nil, nil
+			sim.heal()
+
+			acked += len(sim.acked)
+			changes += sim.changes
+
 		})
 	}
+
 	t.Logf("%d values acknowledged, %d membership changes proposed", acked, changes)
-	if acked < 2_000 || changes < 100 {
-		t.Fatal("insufficient coverage: too few writes or membership changes")
+	if acked < 2_000 {
+		t.Errorf("insufficient coverage: %d values acknowledged, want at least 2000", acked)
+	}
+	if changes < 100 {
+		t.Errorf("insufficient coverage: %d membership changes, want at least 100", changes)
 	}
 }
 

@@ -57,11 +57,10 @@ func (s *scriptedGroup) run(pass messageFilter) {
 				continue
 			}
 			moved = true
-			if err := to.replica.Step(m); err != nil {
-				s.t.Fatalf("replica %d: %v", to.id, err)
-			}
+			s.mustStep(to, m)
 			s.processReady(to)
 		}
+
 		for _, m := range s.members {
 			for m.replica != nil && !s.stalled[m.id] && len(m.queue) > 0 {
 				s.sync(m)
@@ -110,6 +109,7 @@ func (s *scriptedGroup) tryElect(id storage.ReplicaID, by ...uint64) bool {
 			return onlyBetween(by...)(m) &&
 				(isVoteResponse(m.GetType()) || m.GetType() == raftpb.MsgVote || m.GetType() == raftpb.MsgPreVote)
 		})
+
 		if s.memberByID(id).replica.Status().Role == Leader {
 			return true
 		}
@@ -132,34 +132,42 @@ func TestCommitHintComparedWithUnstableLog(t *testing.T) {
 	s.processReady(s.memberByID(1))
 	s.run(onlyBetween(1, 2, 3, 4, 5))
 	base := s.memberByID(1).replica.Status().Last
+
+	// Replica 1 leads and appends a, b and c.
 	for _, v := range []byte("abc") {
 		s.propose(1, v, 1<<20)
 	}
+
 	// Replicate only to replica 3 and drop its responses.
 	s.run(func(m *raftpb.Message) bool { return m.GetFrom() == 1 && m.GetTo() == 3 })
+
 	for range 60 {
 		s.memberByID(1).replica.Tick() // the isolated leader steps down
 		s.processReady(s.memberByID(1))
 	}
 	s.network = nil
 
+	// Replica 2 replaces them with X, but replica 3 cannot persist the truncation.
 	s.elect(2, 2, 4, 5)
 	s.stalled[3] = true
 	s.propose(2, 'X', 8)
 	s.memberByID(2).replica.ReportUnreachable(3) // the first probe was lost
 	s.tickMembers(10, onlyBetween(2, 3), 2)
-	if have := s.memberByID(3).replica.Status().Last; have != base+2 ||
-		s.storedState(s.memberByID(3)).Last.Index != base+3 {
-		t.Fatalf("setup failed: replica 3 has last index %d and durable position %v",
-			have, s.storedState(s.memberByID(3)).Last)
+	if got := s.memberByID(3).replica.Status().Last; got != base+2 {
+		t.Fatalf("setup: replica 3 has last index %d, want %d", got, base+2)
+	}
+	if got := s.storedState(s.memberByID(3)).Last.Index; got != base+3 {
+		t.Fatalf("setup: replica 3 has durable index %d, want %d", got, base+3)
 	}
 	s.crash(s.memberByID(2)) // X is now durable on no running replica
 	s.network = nil
 
+	// Replica 1 leads again and commits a, b and c.
 	s.elect(1, 1, 4, 5)
 	s.open(s.memberByID(2))
 	s.tickMembers(30, onlyBetween(1, 2, 4), 1)
-	// 5 gets a and b only, and learns that they are committed
+
+	// Replica 5 receives only a and b, and learns that they are committed.
 	s.tickMembers(30, func(m *raftpb.Message) bool {
 		lagging := m.GetType() == raftpb.MsgApp && len(m.Entries) > 0 && m.Entries[0].GetIndex() > base+2
 		return onlyBetween(1, 5)(m) && !lagging
@@ -167,16 +175,19 @@ func TestCommitHintComparedWithUnstableLog(t *testing.T) {
 	if five := s.memberByID(5).replica.Status(); five.Applied != base+2 {
 		t.Fatalf("got replica 5 status %+v, want applied index %d", five, base+2)
 	}
+
 	s.crash(s.memberByID(1))
 	s.network = nil
 
-	s.tickMembers(200, onlyBetween(3, 5), 3, 5) // 3 repeatedly requests a vote from 5
+	// Replica 3 repeatedly requests a vote from replica 5, whose rejections carry the hint.
+	s.tickMembers(200, onlyBetween(3, 5), 3, 5)
 	s.stalled[3] = false
 	s.run(onlyBetween(3, 5))
+
 	committed := s.memberByID(4).machine.applied
 	for i, v := range s.memberByID(3).machine.applied {
 		if v != committed[i] {
-			t.Fatalf("replica 3 applied %x, want %x", v, committed[i])
+			t.Fatalf("value %d: replica 3 applied %x, want %x", i, v, committed[i])
 		}
 	}
 }

@@ -10,20 +10,22 @@ import (
 // The transferee misses the latest commit index and receives it as a hint from its voters. The hint
 // must not end its candidacy, which would leave the group leaderless for an election timeout.
 func TestCommitHintDoesNotAbortTransfereeElection(t *testing.T) {
-	w := newSimGroup(t, 1, false)
-	leader := w.elect()
-	w.drain()
+	g := newSimGroup(t, 1, false)
+	leader := g.elect()
+	g.drain()
+
+	// Commit an entry without notifying replica 2.
 	leader.replica.Propose([]byte("12345678"))
-	w.processReady(leader)
-	w.drainDropping(func(m *raftpb.Message) bool {
+	g.processReady(leader)
+	g.drainDropping(func(m *raftpb.Message) bool {
 		return m.GetTo() == 2 && m.GetCommit() >= leader.replica.Status().Last
 	})
+
 	leader.replica.TransferLeadership(2)
-	w.processReady(leader)
-	w.drain()
-	if s := w.members[1].replica.Status(); s.Role != Leader {
-		t.Fatalf("replica 2 is not the leader after the transfer: %+v", w.states())
-	}
+	g.processReady(leader)
+	g.drain()
+
+	g.requireRole(g.members[1], Leader)
 }
 
 // drainDropping is like drain but drops the messages for which lost returns true.
@@ -33,6 +35,7 @@ func (g *simGroup) drainDropping(lost func(*raftpb.Message) bool) {
 			m, ok := p.payload.(*raftpb.Message)
 			return ok && lost(m)
 		})
+
 		moved = len(g.network) > 0
 		g.deliver(false)
 		for _, m := range g.members {

@@ -5,43 +5,55 @@ import "testing"
 // A single record costs one append and one response per follower. Followers receive the commit
 // index with the next append or heartbeat, or immediately if they have readers.
 func TestCommitOnlyAppendIsDeferred(t *testing.T) {
-	read := false
-	s := newBenchGroup(t, func() bool { return read })
+	hasReaders := false
+	g := newBenchGroup(t, func() bool { return hasReaders })
 	propose := func() int {
-		s.sent = 0
-		if _, ok := s.members[1].Propose([]byte("x")); !ok {
+		g.sent = 0
+		if _, ok := g.members[1].Propose([]byte("x")); !ok {
 			t.Fatal("proposal dropped")
 		}
-		s.stabilize(1)
-		return s.sent
+		g.stabilize(1)
+		return g.sent
 	}
 	lagging := func() int {
 		n := 0
-		for _, m := range s.members {
-			if m.Status().Applied < s.members[1].Status().Applied {
+		for _, m := range g.members {
+			if m.Status().Applied < g.members[1].Status().Applied {
 				n++
 			}
 		}
 		return n
 	}
+
+	// Without readers, the followers do not learn of the commit until the next heartbeat.
 	propose()
-	if n := propose(); n != 4 || lagging() != 2 {
-		t.Errorf("got %d messages and %d lagging followers, want 4 and 2", n, lagging())
+	if got := propose(); got != 4 {
+		t.Errorf("got %d messages for one record, want 4", got)
 	}
+	if got := lagging(); got != 2 {
+		t.Errorf("got %d lagging followers before a heartbeat, want 2", got)
+	}
+
 	for range HeartbeatTicks {
-		s.members[1].Tick()
+		g.members[1].Tick()
 	}
-	if s.stabilize(1); lagging() != 0 {
-		t.Errorf("got %d lagging followers after a heartbeat, want 0", lagging())
+	g.stabilize(1)
+	if got := lagging(); got != 0 {
+		t.Errorf("got %d lagging followers after a heartbeat, want 0", got)
 	}
-	read = true
-	for range 2 { // The first round reports the readers to the leader.
-		if propose(); lagging() != 0 {
-			t.Errorf("got %d lagging followers with readers, want 0", lagging())
+
+	// With readers, they learn of it immediately. The first round reports the readers.
+	hasReaders = true
+	for range 2 {
+		propose()
+		if got := lagging(); got != 0 {
+			t.Errorf("got %d lagging followers with readers, want 0", got)
 		}
 	}
-	read = false
-	if propose(); propose() != 4 {
-		t.Errorf("got %d messages after the last reader left, want 4", s.sent)
+
+	hasReaders = false
+	propose()
+	if got := propose(); got != 4 {
+		t.Errorf("got %d messages after the last reader left, want 4", got)
 	}
 }

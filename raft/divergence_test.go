@@ -2,7 +2,6 @@ package raft
 
 import (
 	"errors"
-	"slices"
 	"testing"
 
 	"go.etcd.io/raft/v3/raftpb"
@@ -13,17 +12,17 @@ import (
 // newGroupFromStaggeredBackups returns three members restored from backups with the given log
 // lengths. Only the third has the given commit index.
 func newGroupFromStaggeredBackups(t *testing.T, lengths [3]int, commit uint64) *simGroup {
-	w := newSimGroup(t, 1, false)
-	for i, m := range w.members {
-		a := newAppend(w.storedState(m), lengths[i])
+	g := newSimGroup(t, 1, false)
+	for i, m := range g.members {
+		a := newAppend(g.storedState(m), lengths[i])
 		if i == 2 {
 			a.State.Commit = commit
 		}
-		w.crash(m)
-		w.write(m, a)
-		w.start(m)
+		g.crash(m)
+		g.write(m, a)
+		g.start(m)
 	}
-	return w
+	return g
 }
 
 // electStaleLeader elects replica 2 with the vote of replica 1, then crashes replica 1.
@@ -35,9 +34,8 @@ func (g *simGroup) electStaleLeader() (leader, last *member) {
 	g.drainDropping(func(m *raftpb.Message) bool {
 		return m.GetFrom() == 3 || m.GetTo() == 3 || m.GetType() == raftpb.MsgApp
 	})
-	if s := leader.replica.Status(); s.Role != Leader {
-		g.t.Fatalf("not elected: %+v", g.states())
-	}
+	g.requireRole(leader, Leader)
+
 	g.crash(g.members[0])
 	return leader, last
 }
@@ -45,22 +43,22 @@ func (g *simGroup) electStaleLeader() (leader, last *member) {
 // The leader's log is shorter than a follower's committed log. The follower must not acknowledge
 // the leader's conflicting entries.
 func TestDivergenceDetectedOnAppend(t *testing.T) {
-	w := newGroupFromStaggeredBackups(t, [3]int{70, 80, 90}, BootstrapPosition.Index+89)
-	leader, last := w.electStaleLeader()
+	g := newGroupFromStaggeredBackups(t, [3]int{70, 80, 90}, BootstrapPosition.Index+89)
+	leader, last := g.electStaleLeader()
 	before := leader.replica.Status().Commit
+
+	// Deliver messages by hand, because the simulator fails the test when Step returns an error.
 	var rejected error
 	for range 100 {
 		leader.replica.Tick()
-		w.processReady(leader)
-		for len(leader.queue) > 0 {
-			w.sync(leader)
-			w.processReady(leader)
-		}
-		network := w.network
-		w.network = nil
+		g.processReady(leader)
+		g.syncAll(leader)
+
+		network := g.network
+		g.network = nil
 		for _, p := range network {
 			m, ok := p.payload.(*raftpb.Message)
-			to := w.members[p.to-1]
+			to := g.members[p.to-1]
 			if !ok || to.replica == nil || to == last && rejected != nil {
 				continue
 			}
@@ -68,15 +66,13 @@ func TestDivergenceDetectedOnAppend(t *testing.T) {
 				rejected = err
 				continue
 			}
-			w.processReady(to)
-			for len(to.queue) > 0 {
-				w.sync(to)
-				w.processReady(to)
-			}
+			g.processReady(to)
+			g.syncAll(to)
 		}
 	}
+
 	if s := leader.replica.Status(); s.Commit != before {
-		t.Errorf("index %d was committed without a quorum", s.Commit)
+		t.Errorf("got commit index %d without a quorum, want %d", s.Commit, before)
 	}
 	if !errors.Is(rejected, storage.ErrCorrupt) {
 		t.Errorf("got error %v from the diverged replica, want ErrCorrupt", rejected)
@@ -86,9 +82,10 @@ func TestDivergenceDetectedOnAppend(t *testing.T) {
 // A snapshot below the commit index must match the committed log.
 func TestDivergenceDetectedOnSnapshot(t *testing.T) {
 	for _, termDelta := range []uint64{0, 1} {
-		w := newGroupFromStaggeredBackups(t, [3]int{70, 80, 90}, BootstrapPosition.Index+89)
-		m, at := w.members[2], BootstrapPosition.Index+85
+		g := newGroupFromStaggeredBackups(t, [3]int{70, 80, 90}, BootstrapPosition.Index+89)
+		m, at := g.members[2], BootstrapPosition.Index+85
 		p := snapshotPayload{start: m.replica.Start(), machine: (&recordingMachine{index: at}).Snapshot()}
+
 		err := m.replica.Step(&raftpb.Message{
 			Type: raftpb.MsgSnap.Enum(),
 			From: new(uint64(2)),
@@ -101,20 +98,24 @@ func TestDivergenceDetectedOnSnapshot(t *testing.T) {
 		if err == nil {
 			_, err = m.replica.Ready()
 		}
-		if errors.Is(err, storage.ErrCorrupt) != (termDelta == 1) {
-			t.Errorf("snapshot term %d, log term %d: unexpected result %v",
-				BootstrapPosition.Term+termDelta, BootstrapPosition.Term, err)
+
+		wantCorrupt := termDelta == 1
+		if errors.Is(err, storage.ErrCorrupt) != wantCorrupt {
+			t.Errorf("snapshot term %d, log term %d: got error %v, want ErrCorrupt: %t",
+				BootstrapPosition.Term+termDelta, BootstrapPosition.Term, err, wantCorrupt)
 		}
 	}
 }
 
 // Duplicate appends batched with a truncating append are not a divergence.
 func TestDivergenceIgnoresDuplicateAppends(t *testing.T) {
-	w := newSimGroup(t, 1, false)
-	leader, m := w.elect(), w.members[1]
-	w.commitValues(leader, 8)
+	g := newSimGroup(t, 1, false)
+	leader := g.elect()
+	m := g.members[1]
+	g.commitValues(leader, 8)
+
 	s := leader.replica.Status()
-	again := w.newAppendAfter(leader, m, s.Last-4)
+	again := g.newAppendAfter(leader, m, s.Last-4)
 	next := func(term uint64, commit uint64) *raftpb.Message {
 		return &raftpb.Message{
 			Type:    raftpb.MsgApp.Enum(),
@@ -129,36 +130,38 @@ func TestDivergenceIgnoresDuplicateAppends(t *testing.T) {
 			},
 		}
 	}
+
+	// A false divergence would fail Step or Ready.
 	newer := next(s.Term+2, s.Last+1)
 	for _, batch := range [][]*raftpb.Message{
 		{again}, {next(s.Term+1, s.Last)}, {newer, next(s.Term+2, s.Last+1), newer},
 	} {
-		for _, msg := range slices.Clone(batch) {
-			if err := m.replica.Step(msg); err != nil {
-				t.Fatal(err)
-			}
-		}
-		w.processReady(m)
+		g.mustStep(m, batch...)
+		g.processReady(m)
 	}
 }
 
 // After a commit hint from a later term, a delayed conflicting append from the old leader is not a
 // divergence.
 func TestDivergenceCheckSkippedAfterCommitHint(t *testing.T) {
-	w := newSimGroup(t, 1, false)
-	leader, m := w.elect(), w.members[1]
-	w.commitValues(leader, 8)
-	lagging := w.newAppendAfter(leader, m, m.replica.Status().Last-4)
+	g := newSimGroup(t, 1, false)
+	leader := g.elect()
+	m := g.members[1]
+	g.commitValues(leader, 8)
+
+	lagging := g.newAppendAfter(leader, m, m.replica.Status().Last-4)
 	for _, e := range lagging.Entries {
 		e.Term = new(e.GetTerm() - 1)
 	}
+
 	s := m.replica.Status()
 	m.replica.applyCommitHint(commitHint{Position: storage.Position{Index: s.Last, Term: s.Term}, from: 3})
-	w.processReady(m)
+	g.processReady(m)
 	if s = m.replica.Status(); s.Commit != s.Last {
-		t.Fatalf("%+v", s)
+		t.Fatalf("setup: got commit index %d after the hint, want %d", s.Commit, s.Last)
 	}
+
 	if err := m.replica.Step(lagging); err != nil {
-		t.Error(err)
+		t.Errorf("got error %v for the delayed append, want none", err)
 	}
 }

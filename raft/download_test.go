@@ -32,19 +32,22 @@ func (g *simGroup) commitValues(leader *member, n int) {
 
 // newGroupWithLaggingMember returns a group whose third member restarts after the leader has
 // trimmed past its last index.
-func newGroupWithLaggingMember(t *testing.T, values int) (w *simGroup, leader, lagging *member) {
+func newGroupWithLaggingMember(t *testing.T, values int) (g *simGroup, leader, lagging *member) {
 	t.Helper()
-	w = newSimGroup(t, 1, false)
-	leader, lagging = w.elect(), w.members[2]
-	w.commitValues(leader, 8)
-	w.crash(lagging)
-	w.commitValues(leader, values)
-	if w.storedState(leader).Start.Index <= w.storedState(lagging).Last.Index {
+	g = newSimGroup(t, 1, false)
+	leader = g.elect()
+	lagging = g.members[2]
+	g.commitValues(leader, 8)
+
+	g.crash(lagging)
+	g.commitValues(leader, values)
+	if g.storedState(leader).Start.Index <= g.storedState(lagging).Last.Index {
 		t.Fatalf("log was not trimmed past the lagging replica: %+v, %+v",
-			w.storedState(leader), w.storedState(lagging))
+			g.storedState(leader), g.storedState(lagging))
 	}
-	w.start(lagging)
-	return w, leader, lagging
+
+	g.start(lagging)
+	return g, leader, lagging
 }
 
 // advanceTicks ticks all running members and drains the effects after each tick.
@@ -73,55 +76,78 @@ func (g *simGroup) waitForCatchUp(leader, m *member) {
 	g.t.Fatalf("replica did not catch up: %+v; leader: %+v", m.replica.Status(), leader.replica.Status())
 }
 
+// checkLogReplaced verifies that m has activated a snapshot's log, including the retained entries.
+func (g *simGroup) checkLogReplaced(m *member) {
+	g.t.Helper()
+	s := g.storedState(m)
+	if s.Generation != 1 {
+		g.t.Fatalf("got log generation %d, want 1", s.Generation)
+	}
+	if entries := s.Last.Index - s.Start.Index; entries < 20 {
+		g.t.Fatalf("the new log has %d entries, want at least 20", entries)
+	}
+}
+
 func TestSnapshotLogIsDownloaded(t *testing.T) {
-	w, leader, lagging := newGroupWithLaggingMember(t, 200)
-	w.waitForCatchUp(leader, lagging)
-	if s := w.storedState(lagging); s.Generation != 1 || s.Next != (storage.LogRange{}) ||
-		s.Last.Index-s.Start.Index < 20 {
-		t.Fatalf("unexpected state after download: %+v", s)
+	g, leader, lagging := newGroupWithLaggingMember(t, 200)
+
+	g.waitForCatchUp(leader, lagging)
+	g.checkLogReplaced(lagging)
+	if next := g.storedState(lagging).Next; next != (storage.LogRange{}) {
+		t.Fatalf("got next generation %+v after the download, want none", next)
 	}
-	if w.downloads != 1 || w.chunkRequests < 3 {
-		t.Fatalf("got %d downloads and %d chunk requests, want 1 and at least 3", w.downloads, w.chunkRequests)
+	if g.downloads != 1 {
+		t.Fatalf("got %d downloads, want 1", g.downloads)
 	}
-	w.crash(lagging)
-	w.start(lagging) // reopen from the downloaded log
-	w.waitForCatchUp(leader, lagging)
+	if g.chunkRequests < 3 {
+		t.Fatalf("got %d chunk requests, want at least 3", g.chunkRequests)
+	}
+
+	g.crash(lagging)
+	g.start(lagging) // reopen from the downloaded log
+	g.waitForCatchUp(leader, lagging)
 }
 
 // A log that fits in one chunk needs no chunk requests.
 func TestSnapshotInlinesSmallLog(t *testing.T) {
-	w, leader, lagging := newGroupWithLaggingMember(t, 100)
+	g, leader, lagging := newGroupWithLaggingMember(t, 100)
 	leader.replica.log.chunkBytes = DefaultChunkBytes
-	w.waitForCatchUp(leader, lagging)
-	if s := w.storedState(lagging); w.chunkRequests != 0 || s.Generation != 1 || s.Last.Index-s.Start.Index < 20 {
-		t.Fatalf("got %d chunk requests and state %+v, want an inlined log", w.chunkRequests, s)
+
+	g.waitForCatchUp(leader, lagging)
+	g.checkLogReplaced(lagging)
+	if g.chunkRequests != 0 {
+		t.Fatalf("got %d chunk requests for an inlined log, want 0", g.chunkRequests)
 	}
 }
 
 // The receiver crashes after every write and must never lose download progress.
 func TestDownloadResumesAfterReceiverCrash(t *testing.T) {
-	w, leader, lagging := newGroupWithLaggingMember(t, 200)
+	g, leader, lagging := newGroupWithLaggingMember(t, 200)
+
 	var downloaded uint64
-	for round := 0; w.storedState(lagging).Generation == 0; round++ {
+	for round := 0; g.storedState(lagging).Generation == 0; round++ {
 		if round > 100 {
 			t.Fatal("download did not finish")
 		}
-		for !w.syncNextDownloadWrite(lagging) {
-			w.tickAll()
+		for !g.syncNextDownloadWrite(lagging) {
+			g.tickAll()
 		}
-		next := w.storedState(lagging).Next
-		if w.storedState(lagging).Generation == 0 && next.Last.Index <= downloaded {
+
+		next := g.storedState(lagging).Next
+		if g.storedState(lagging).Generation == 0 && next.Last.Index <= downloaded {
 			t.Fatalf("round %d: no progress beyond index %d: %+v", round, downloaded, next)
 		}
 		downloaded = next.Last.Index
-		w.crash(lagging)
-		w.network = nil
-		w.start(lagging)
+
+		g.crash(lagging)
+		g.network = nil
+		g.start(lagging)
 	}
-	if downloaded == 0 && w.chunkRequests < 5 {
-		t.Fatalf("only %d chunk requests: no crash interrupted the download", w.chunkRequests)
+
+	if downloaded == 0 && g.chunkRequests < 5 {
+		t.Fatalf("only %d chunk requests: no crash interrupted the download", g.chunkRequests)
 	}
-	w.waitForCatchUp(leader, lagging)
+	g.waitForCatchUp(leader, lagging)
 }
 
 func (g *simGroup) tickAll() {
@@ -157,25 +183,29 @@ func isDownloadWrite(s storage.State, a storage.Append) bool {
 
 // The source crashes during a download, which completes from the new leader.
 func TestDownloadSurvivesSourceCrash(t *testing.T) {
-	w, leader, lagging := newGroupWithLaggingMember(t, 200)
-	for w.storedState(lagging).Next.Last.Index < w.storedState(leader).Start.Index+20 {
-		if !w.syncNextDownloadWrite(lagging) {
-			w.tickAll()
+	g, leader, lagging := newGroupWithLaggingMember(t, 200)
+	for g.storedState(lagging).Next.Last.Index < g.storedState(leader).Start.Index+20 {
+		if !g.syncNextDownloadWrite(lagging) {
+			g.tickAll()
 		}
-		w.processReady(lagging)
+		g.processReady(lagging)
 	}
-	downloaded := w.storedState(lagging).Next.Last.Index
-	w.crash(leader)
-	w.network = nil
-	w.start(leader)
-	next := w.members[1]
+
+	downloaded := g.storedState(lagging).Next.Last.Index
+	g.crash(leader)
+	g.network = nil
+	g.start(leader)
+
+	// Replica 2 takes over.
+	next := g.members[1]
 	next.replica.ForgetLeader()
 	lagging.replica.ForgetLeader()
 	next.replica.Campaign()
-	w.processReady(next)
-	w.waitForCatchUp(next, lagging)
-	if w.downloads != 1 {
-		t.Errorf("got %d downloads, want 1; interrupted at index %d", w.downloads, downloaded)
+	g.processReady(next)
+	g.waitForCatchUp(next, lagging)
+
+	if g.downloads != 1 {
+		t.Errorf("got %d downloads, want 1; interrupted at index %d", g.downloads, downloaded)
 	}
 	if got := lagging.replica.download.stream; got != 2 {
 		t.Errorf("the download used %d streams, want one for each source", got)
@@ -220,80 +250,101 @@ func TestDownloadEndsWhenNewLeaderSendsAppends(t *testing.T) {
 
 // The source trims the log during a download, so the receiver needs a new snapshot.
 func TestDownloadRestartsAfterSourceTrim(t *testing.T) {
-	w, leader, lagging := newGroupWithLaggingMember(t, 200)
-	for w.storedState(lagging).Next == (storage.LogRange{}) {
-		if !w.syncNextDownloadWrite(lagging) {
-			w.tickAll()
+	g, leader, lagging := newGroupWithLaggingMember(t, 200)
+	for g.storedState(lagging).Next == (storage.LogRange{}) {
+		if !g.syncNextDownloadWrite(lagging) {
+			g.tickAll()
 		}
-		w.processReady(lagging)
+		g.processReady(lagging)
 	}
+
 	leader.replica.pins = nil // simulate pin expiry
-	w.network = nil
-	w.commitValues(leader, 200)
-	if from := lagging.replica.download.lastReceived.Index; from == 0 || from >= w.storedState(leader).Start.Index {
-		t.Fatalf("log was not trimmed past index %d: %+v", from, w.storedState(leader))
+	g.network = nil
+	g.commitValues(leader, 200)
+
+	// The test is meaningful only if the next entry of the download was trimmed.
+	received := lagging.replica.download.lastReceived.Index
+	if received == 0 {
+		t.Fatal("setup: the download has received no entries")
 	}
-	w.waitForCatchUp(leader, lagging)
+	if start := g.storedState(leader).Start.Index; start <= received {
+		t.Fatalf("setup: got log start %d, want it above the downloaded index %d", start, received)
+	}
+
+	g.waitForCatchUp(leader, lagging)
 }
 
 // A throttled download outlasts many polls and the timeout of its pin.
 func TestThrottledDownloadDoesNotTimeOut(t *testing.T) {
-	w, leader, lagging := newGroupWithLaggingMember(t, 200)
-	w.crash(lagging)
-	w.advanceTicks(2 * pinTimeoutTicks) // the download must not begin with obsolete entries
-	w.start(lagging)
+	g, leader, lagging := newGroupWithLaggingMember(t, 200)
+	g.crash(lagging)
+	g.advanceTicks(2 * pinTimeoutTicks) // the download must not begin with obsolete entries
+	g.start(lagging)
+
 	always := func(storage.ReplicaID) bool { return true }
 	leader.source.IsPaused = always
 	for lagging.replica.download.snapshot == nil {
-		w.advanceTicks(1)
+		g.advanceTicks(1)
 	}
+
 	for tick := range 16 * chunkPollTicks {
-		if w.advanceTicks(1); lagging.replica.download.snapshot == nil || len(leader.replica.pins) == 0 {
-			t.Fatalf("the download or its pin ended after %d ticks", tick)
+		g.advanceTicks(1)
+		if lagging.replica.download.snapshot == nil {
+			t.Fatalf("the download ended after %d ticks, want it to continue", tick)
+		}
+		if len(leader.replica.pins) == 0 {
+			t.Fatalf("the pin expired after %d ticks, want it to be renewed", tick)
 		}
 	}
+
 	leader.source.IsPaused = nil
-	w.waitForCatchUp(leader, lagging)
+	g.waitForCatchUp(leader, lagging)
 }
 
-// A throttled download delays reclamation for a bounded time, and then restarts at the new log start.
+// A throttled download delays reclamation for a bounded time, and then restarts at the new log
+// start.
 func TestThrottledDownloadDoesNotBlockReclamation(t *testing.T) {
-	w, leader, lagging := newGroupWithLaggingMember(t, 200)
+	g, leader, lagging := newGroupWithLaggingMember(t, 200)
 	always := func(storage.ReplicaID) bool { return true }
 	leader.source.IsPaused = always
 	for lagging.replica.download.snapshot == nil {
-		w.advanceTicks(1)
+		g.advanceTicks(1)
 	}
-	start := w.storedState(leader).Start.Index
-	w.commitValues(leader, 200)
-	w.advanceTicks(pinFloorTicks - reclaimIntervalTicks)
-	if got := w.storedState(leader).Start.Index; got != start {
+
+	start := g.storedState(leader).Start.Index
+	g.commitValues(leader, 200)
+	g.advanceTicks(pinFloorTicks - reclaimIntervalTicks)
+	if got := g.storedState(leader).Start.Index; got != start {
 		t.Fatalf("log start moved from %d to %d despite a recent pin", start, got)
 	}
-	w.advanceTicks(pinFloorTicks + 2*reclaimIntervalTicks)
-	if got, want := w.storedState(leader).Start.Index, leader.replica.reclaimableIndex(); got != want {
+
+	g.advanceTicks(pinFloorTicks + 2*reclaimIntervalTicks)
+	if got, want := g.storedState(leader).Start.Index, leader.replica.reclaimableIndex(); got != want {
 		t.Fatalf("got log start %d, want %d", got, want)
 	}
+
 	leader.source.IsPaused = nil
-	w.waitForCatchUp(leader, lagging)
+	g.waitForCatchUp(leader, lagging)
 }
 
 // A stalled download retains the log prefix until its pin expires.
 func TestLogPinRetainsPrefix(t *testing.T) {
-	w, leader, lagging := newGroupWithLaggingMember(t, 200)
-	w.dropChunkRequests = true
+	g, leader, lagging := newGroupWithLaggingMember(t, 200)
+	g.dropChunkRequests = true
 	for lagging.replica.download.snapshot == nil {
-		w.advanceTicks(1)
+		g.advanceTicks(1)
 	}
-	start := w.storedState(leader).Start.Index
-	w.commitValues(leader, 40)
-	if got := w.storedState(leader).Start.Index; got != start {
+
+	start := g.storedState(leader).Start.Index
+	g.commitValues(leader, 40)
+	if got := g.storedState(leader).Start.Index; got != start {
 		t.Fatalf("log start moved from %d to %d despite a pin", start, got)
 	}
-	w.crash(lagging)
-	w.advanceTicks(pinTimeoutTicks + 1)
-	w.commitValues(leader, 40)
-	if got := w.storedState(leader).Start.Index; got <= start {
+
+	g.crash(lagging)
+	g.advanceTicks(pinTimeoutTicks + 1)
+	g.commitValues(leader, 40)
+	if got := g.storedState(leader).Start.Index; got <= start {
 		t.Fatalf("log start is still %d after the pin expired", got)
 	}
 }
@@ -302,25 +353,27 @@ func TestLogPinRetainsPrefix(t *testing.T) {
 // writes.
 func TestLogPinReleaseReclaimsSpace(t *testing.T) {
 	for name, end := range map[string]func(*simGroup, *member, *member){
-		"completed": func(w *simGroup, leader, lagging *member) {
-			w.dropChunkRequests = false
-			w.waitForCatchUp(leader, lagging)
+		"completed": func(g *simGroup, leader, lagging *member) {
+			g.dropChunkRequests = false
+			g.waitForCatchUp(leader, lagging)
 		},
-		"expired": func(w *simGroup, _, lagging *member) {
-			w.crash(lagging)
-			w.advanceTicks(pinTimeoutTicks)
+		"expired": func(g *simGroup, _, lagging *member) {
+			g.crash(lagging)
+			g.advanceTicks(pinTimeoutTicks)
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			w, leader, lagging := newGroupWithLaggingMember(t, 200)
-			w.dropChunkRequests = true
+			g, leader, lagging := newGroupWithLaggingMember(t, 200)
+			g.dropChunkRequests = true
 			for lagging.replica.download.snapshot == nil {
-				w.advanceTicks(1)
+				g.advanceTicks(1)
 			}
-			w.commitValues(leader, 40)
-			end(w, leader, lagging)
-			w.advanceTicks(2 * reclaimIntervalTicks)
-			if got, free := w.storedState(leader).Start.Index, leader.machine.reclaimable; got != free {
+
+			g.commitValues(leader, 40)
+			end(g, leader, lagging)
+			g.advanceTicks(2 * reclaimIntervalTicks)
+
+			if got, free := g.storedState(leader).Start.Index, leader.machine.reclaimable; got != free {
 				t.Fatalf("got log start %d, want %d", got, free)
 			}
 		})
@@ -331,11 +384,12 @@ func TestLogPinReleaseReclaimsSpace(t *testing.T) {
 func TestUninitializedReplicaJoins(t *testing.T) {
 	for _, values := range []int{0, 4, 200} {
 		t.Run(fmt.Sprint(values), func(t *testing.T) {
-			w := newSimGroup(t, 1, false)
-			leader := w.elect()
-			w.commitValues(leader, values)
-			m := w.addMember(Join(7, 4))
-			w.start(m)
+			g := newSimGroup(t, 1, false)
+			leader := g.elect()
+			g.commitValues(leader, values)
+
+			m := g.addMember(Join(7, 4))
+			g.start(m)
 			change := &raftpb.ConfChangeV2{
 				Changes: []*raftpb.ConfChangeSingle{
 					{Type: raftpb.ConfChangeAddLearnerNode.Enum(), NodeId: new(uint64(4))},
@@ -344,24 +398,26 @@ func TestUninitializedReplicaJoins(t *testing.T) {
 			if !leader.replica.ProposeMembers(change) {
 				t.Fatal("proposal dropped")
 			}
-			w.processReady(leader)
-			w.waitForCatchUp(leader, m)
-			if s := m.replica.Status(); s.Role != Learner {
-				t.Fatalf("got status %+v, want a learner", s)
-			}
-			w.commitValues(leader, 8)
-			w.waitForCatchUp(leader, m)
-			w.crash(m)
-			w.start(m)
-			w.waitForCatchUp(leader, m)
+
+			g.processReady(leader)
+			g.waitForCatchUp(leader, m)
+			g.requireRole(m, Learner)
+
+			// It follows later writes, and survives a restart.
+			g.commitValues(leader, 8)
+			g.waitForCatchUp(leader, m)
+			g.crash(m)
+			g.start(m)
+			g.waitForCatchUp(leader, m)
 		})
 	}
 }
 
 func TestUninitializedReplicaIgnoresVoteRequests(t *testing.T) {
-	w := newSimGroup(t, 1, false)
-	m := w.addMember(Join(7, 4))
-	w.start(m)
+	g := newSimGroup(t, 1, false)
+	m := g.addMember(Join(7, 4))
+	g.start(m)
+
 	for _, kind := range []raftpb.MessageType{raftpb.MsgVote, raftpb.MsgPreVote} {
 		vote := &raftpb.Message{
 			Type:    kind.Enum(),
@@ -371,59 +427,67 @@ func TestUninitializedReplicaIgnoresVoteRequests(t *testing.T) {
 			Index:   new(uint64(99)),
 			LogTerm: new(uint64(8)),
 		}
-		if err := m.replica.Step(vote); err != nil {
-			t.Fatal(err)
-		}
-		w.processReady(m)
-		for len(m.queue) > 0 {
-			w.sync(m)
-			w.processReady(m)
-		}
+		g.mustStep(m, vote)
+		g.processReady(m)
+		g.syncAll(m)
 	}
-	if len(w.network) > 0 {
-		t.Fatalf("unexpected response: %v", w.network[0].payload)
+
+	if len(g.network) > 0 {
+		t.Fatalf("got response %v, want none", g.network[0].payload)
 	}
 }
 
 // A replica detects that its disk was rolled back when the leader refers to an entry that it had
 // acknowledged.
 func TestHeartbeatDetectsLostLogTail(t *testing.T) {
-	w := newSimGroup(t, 1, false)
-	leader, m := w.elect(), w.members[2]
-	w.commitValues(leader, 8)
-	old, checkpoint := w.storedState(m), mustCheckpoint(t, m)
+	g := newSimGroup(t, 1, false)
+	leader := g.elect()
+	m := g.members[2]
+	g.commitValues(leader, 8)
+
+	// Back up the follower's disk, and restore the backup after it has acknowledged more entries.
+	old, checkpoint := g.storedState(m), mustCheckpoint(t, m)
 	entries, err := m.disk.Entries(m.id, old.Start.Index+1, old.Last.Index+1, 1<<40)
 	if err != nil {
 		t.Fatal(err)
 	}
-	w.commitValues(leader, 12)
-	w.crash(m)
+
+	g.commitValues(leader, 12)
+	g.crash(m)
 	m.disk = newDisk(t, storage.Append{State: old, Entries: entries, Checkpoint: checkpoint})
-	w.start(m)
-	before := w.storedState(m)
+	g.start(m)
+	before := g.storedState(m)
+
+	// Deliver messages by hand until a replica returns an error.
 	for range 10 {
 		leader.replica.Tick()
-		w.processReady(leader)
-		for len(w.network) > 0 {
-			p := w.network[0]
-			w.network = w.network[1:]
-			to := w.members[p.to-1]
-			err := w.receivePacket(to, p.payload)
+		g.processReady(leader)
+		for len(g.network) > 0 {
+			p := g.network[0]
+			g.network = g.network[1:]
+			to := g.members[p.to-1]
+			err := g.receivePacket(to, p.payload)
 			if err == nil && to == m {
 				var fx Effects
 				fx, err = m.replica.Ready()
 				if len(fx.Writes) > 0 && fx.Writes[0].State.Term < before.Term {
-					t.Fatalf("write lowers the term: %+v", fx.Writes[0].State)
+					t.Fatalf("got a write with term %d, want at least %d", fx.Writes[0].State.Term, before.Term)
 				}
 			}
+
 			if err != nil {
-				if to != m || !errors.Is(err, storage.ErrCorrupt) ||
-					!strings.Contains(err.Error(), "acknowledged entries were lost") {
-					t.Fatalf("replica %d: %v", to.id, err)
+				if to != m {
+					t.Fatalf("replica %d failed with %v, want only replica %d to fail", to.id, err, m.id)
+				}
+				if !errors.Is(err, storage.ErrCorrupt) {
+					t.Fatalf("got error %v, want ErrCorrupt", err)
+				}
+				if want := "acknowledged entries were lost"; !strings.Contains(err.Error(), want) {
+					t.Fatalf("got error %q, want it to contain %q", err, want)
 				}
 				return
 			}
-			w.processReady(to)
+			g.processReady(to)
 		}
 	}
 	t.Fatal("data loss was not detected")
@@ -440,12 +504,14 @@ func mustCheckpoint(t testing.TB, m *member) *storage.Checkpoint {
 
 // A heartbeat that commits entries received in the same batch does not indicate data loss.
 func TestHeartbeatBatchedWithEntriesIsAccepted(t *testing.T) {
-	w := newSimGroup(t, 1, false)
-	leader, m := w.elect(), w.members[1]
+	g := newSimGroup(t, 1, false)
+	leader := g.elect()
+	m := g.members[1]
+
 	leader.replica.Propose([]byte("12345678"))
-	w.processReady(leader)
+	g.processReady(leader)
 	var entries *raftpb.Message
-	for _, p := range w.network {
+	for _, p := range g.network {
 		if msg, ok := p.payload.(*raftpb.Message); ok && p.to == m.id && msg.GetType() == raftpb.MsgApp {
 			entries = msg
 		}
@@ -457,86 +523,109 @@ func TestHeartbeatBatchedWithEntriesIsAccepted(t *testing.T) {
 		Term:   entries.Term,
 		Commit: new(entries.GetIndex() + 1),
 	}
-	for _, msg := range []*raftpb.Message{entries, heartbeat} {
-		if err := m.replica.Step(msg); err != nil {
-			t.Fatal(err)
-		}
-	}
-	w.processReady(m)
+
+	g.mustStep(m, entries, heartbeat)
+	g.processReady(m)
+
 	if s := m.replica.Status(); s.Commit != heartbeat.GetCommit() {
-		t.Fatalf("commit %d, want %d", s.Commit, heartbeat.GetCommit())
+		t.Fatalf("got commit index %d, want %d", s.Commit, heartbeat.GetCommit())
 	}
 }
 
 // The leader trims past an in-flight snapshot, as can happen within one Ready. The follower must
 // catch up before the pin timeout.
 func TestSnapshotObsoleteOnArrivalIsResent(t *testing.T) {
-	w := newSimGroup(t, 1, true)
-	leader, lagging := w.elect(), w.members[2]
-	w.commitValues(leader, 8)
-	w.crash(lagging)
-	w.commitValues(leader, 200)
-	w.start(lagging)
+	g := newSimGroup(t, 1, true)
+	leader := g.elect()
+	lagging := g.members[2]
+
+	g.commitValues(leader, 8)
+	g.crash(lagging)
+	g.commitValues(leader, 200)
+	g.start(lagging)
+
+	// Take the first snapshot off the network.
 	var held packet
 	for n := 0; held.payload == nil; n++ {
 		if n > 10_000 {
 			t.Fatal("no snapshot was sent")
 		}
-		if len(w.network) == 0 {
-			w.tickAll()
+		if len(g.network) == 0 {
+			g.tickAll()
 		}
-		w.deliver(false)
-		for i, p := range w.network {
+		g.deliver(false)
+		for i, p := range g.network {
 			if m, ok := p.payload.(*raftpb.Message); ok && m.GetType() == raftpb.MsgSnap {
 				held = p
-				w.network = append(w.network[:i:i], w.network[i+1:]...)
+				g.network = append(g.network[:i:i], g.network[i+1:]...)
 				break
 			}
 		}
 	}
-	l := leader.replica.pins[lagging.id]
-	l.from = 1 << 40
-	leader.replica.pins[lagging.id] = l
-	w.commitValues(leader, 100)
-	if at := snapshotPosition(held.payload.(*raftpb.Message)); w.storedState(leader).Start.Index <= at.Index {
-		t.Fatalf("log was not trimmed past the snapshot at %v: %+v", at, w.storedState(leader))
+
+	// Disable the pin, and trim the log past the snapshot.
+	pin := leader.replica.pins[lagging.id]
+	pin.from = 1 << 40
+	leader.replica.pins[lagging.id] = pin
+	g.commitValues(leader, 100)
+	if at := snapshotPosition(held.payload.(*raftpb.Message)); g.storedState(leader).Start.Index <= at.Index {
+		t.Fatalf("log was not trimmed past the snapshot at %v: %+v", at, g.storedState(leader))
 	}
-	w.network = append(w.network, held)
+
+	g.network = append(g.network, held)
 	for range pinTimeoutTicks / 2 {
 		if lagging.replica.Status().Applied == leader.replica.Status().Last {
 			return
 		}
-		w.advanceTicks(1)
+		g.advanceTicks(1)
 	}
 	t.Fatalf("replica did not catch up: %+v; leader: %+v", lagging.replica.Status(), leader.replica.Status())
 }
 
 func TestDownloadCreditFollowsWindowAndChunkSize(t *testing.T) {
-	for _, c := range []struct{ windowBytes, chunkBytes, want int64 }{
-		{0, 100, 2}, {4 << 20, 100, 16}, {8 << 20, 1 << 20, 8}, {1 << 20, 1 << 20, 2}, {1 << 30, 100, 32},
-	} {
+	tests := []struct {
+		name                    string
+		windowBytes, chunkBytes int64
+		wantCredit              uint64
+	}{
+		{name: "no window", windowBytes: 0, chunkBytes: 100, wantCredit: 2},
+		{name: "small chunks", windowBytes: 4 << 20, chunkBytes: 100, wantCredit: 16},
+		{name: "large chunks", windowBytes: 8 << 20, chunkBytes: 1 << 20, wantCredit: 8},
+		{name: "window of one chunk", windowBytes: 1 << 20, chunkBytes: 1 << 20, wantCredit: 2},
+		{name: "huge window", windowBytes: 1 << 30, chunkBytes: 100, wantCredit: 32},
+	}
+
+	for _, test := range tests {
 		_, _, lagging := newGroupWithLaggingMember(t, 40)
-		r, fx := lagging.replica, Effects{}
-		r.SetDownloadWindow(c.windowBytes)
+		r := lagging.replica
+		r.SetDownloadWindow(test.windowBytes)
 		r.download.startOrResume(&raftpb.Message{}, storage.Position{Index: 1000}, storage.Position{}, r.state.Next)
+		var fx Effects
 		r.advanceDownload(&fx)
-		entry := &raftpb.Entry{Index: new(uint64(1)), Data: make([]byte, c.chunkBytes)}
-		if err := r.ReceiveChunk(&Chunk{Stream: r.download.stream, First: 1, Entries: []*raftpb.Entry{entry}}); err != nil {
-			t.Fatal(err)
+
+		// The first chunk reveals the chunk size.
+		entry := &raftpb.Entry{Index: new(uint64(1)), Data: make([]byte, test.chunkBytes)}
+		chunk := &Chunk{Stream: r.download.stream, First: 1, Entries: []*raftpb.Entry{entry}}
+		if err := r.ReceiveChunk(chunk); err != nil {
+			t.Fatalf("%s: ReceiveChunk: %v", test.name, err)
 		}
 		r.advanceDownload(&fx)
-		first, last := fx.ChunkRequests[0].Credit, fx.ChunkRequests[len(fx.ChunkRequests)-1].Credit
-		if first != minWindowChunks || last != uint64(c.want) {
-			t.Errorf("%+v: granted %d chunks, and %d after the first", c, first, last)
+
+		if got := fx.ChunkRequests[0].Credit; got != minWindowChunks {
+			t.Errorf("%s: got an initial credit of %d chunks, want %d", test.name, got, minWindowChunks)
+		}
+		if got := fx.ChunkRequests[len(fx.ChunkRequests)-1].Credit; got != test.wantCredit {
+			t.Errorf("%s: got a credit of %d after the first chunk, want %d", test.name, got, test.wantCredit)
 		}
 	}
 }
 
 func TestDownloadWithLargeWindow(t *testing.T) {
-	w, leader, lagging := newGroupWithLaggingMember(t, 200)
+	g, leader, lagging := newGroupWithLaggingMember(t, 200)
 	lagging.replica.SetDownloadWindow(1 << 30)
-	w.waitForCatchUp(leader, lagging)
-	if w.downloads != 1 {
-		t.Errorf("got %d downloads, want 1", w.downloads)
+	g.waitForCatchUp(leader, lagging)
+
+	if g.downloads != 1 {
+		t.Errorf("got %d downloads, want 1", g.downloads)
 	}
 }

@@ -9,17 +9,19 @@ import (
 // The leader receives one batch of the repeated rejections and acknowledgements caused by reordered
 // and duplicated appends.
 func TestReorderedResponsesDoNotAmplifyAppends(t *testing.T) {
-	s := newBenchGroup(t, nil)
-	leader := s.members[1]
+	g := newBenchGroup(t, nil)
+	leader := g.members[1]
 	leader.Propose([]byte("x"))
-	s.stabilize(1)
+	g.stabilize(1)
 	match := leader.Status().Last
+
 	for range 5 { // These appends are not delivered.
 		leader.Propose([]byte("x"))
 		if _, err := leader.Ready(); err != nil {
 			t.Fatal(err)
 		}
 	}
+
 	respond := func(index uint64, rejected bool) {
 		m := &raftpb.Message{
 			Type:  new(raftpb.MsgAppResp),
@@ -35,6 +37,7 @@ func TestReorderedResponsesDoNotAmplifyAppends(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	for range 20 {
 		for n := range uint64(4) {
 			respond(match+1+n, true)
@@ -45,6 +48,7 @@ func TestReorderedResponsesDoNotAmplifyAppends(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	if n := len(fx.Messages); n == 0 || n > 10 {
 		t.Errorf("got %d messages for 100 redundant responses, want 1 to 10", n)
 	}

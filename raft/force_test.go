@@ -25,23 +25,26 @@ func TestForcePreservesSurvivorEntries(t *testing.T) {
 }
 
 func runForcedRecovery(t *testing.T, seed int64, n int) {
-	w := newEmptySimGroup(t, seed)
-	w.compact = seed%2 == 1
+	g := newEmptySimGroup(t, seed)
+	g.compact = seed%2 == 1
 	var ids []storage.ReplicaID
 	for i := range n {
 		ids = append(ids, storage.ReplicaID(i+1))
 	}
 	for _, id := range ids {
-		w.start(w.addMember(Bootstrap(7, id, ids, nil)))
+		g.start(g.addMember(Bootstrap(7, id, ids, nil)))
 	}
-	for range 1500 + w.rng.Intn(1500) {
-		w.step(true)
+
+	for range 1500 + g.rng.Intn(1500) {
+		g.step(true)
 	}
-	w.rng.Shuffle(n, func(i, k int) { ids[i], ids[k] = ids[k], ids[i] })
+
+	// Lose a random majority, and crash the survivors too.
+	g.rng.Shuffle(n, func(i, k int) { ids[i], ids[k] = ids[k], ids[i] })
 	survivorIDs, lost := ids[:n/2], ids[n/2:]
 	var survivors []*member
 	var applied []uint64 // longest published sequence of any survivor
-	for _, m := range w.members {
+	for _, m := range g.members {
 		m.removed = slices.Contains(lost, m.id)
 		if !m.removed {
 			survivors = append(survivors, m)
@@ -49,39 +52,45 @@ func runForcedRecovery(t *testing.T, seed int64, n int) {
 				applied = m.published
 			}
 		}
-		w.crash(m)
+		g.crash(m)
 	}
-	w.network, w.acked, w.applied = nil, nil, nil // entries stored only on lost members are lost
-	w.forceRecovery(survivors, lost)
+	g.network, g.acked, g.applied = nil, nil, nil // entries stored only on lost members are lost
+	g.forceRecovery(survivors, lost)
 
+	// Let the survivors converge, and propose more values halfway.
 	for i := range 40_000 {
-		w.step(false)
+		g.step(false)
 		if i == 20_000 {
 			for _, m := range survivors {
-				w.propose(m)
-				w.processReady(m)
+				g.propose(m)
+				g.processReady(m)
 			}
 		}
 	}
+
 	first := survivors[0].machine
 	for _, m := range survivors {
 		if fmt.Sprint(m.machine.applied) != fmt.Sprint(first.applied) {
-			t.Fatalf("replicas %d and %d differ", survivors[0].id, m.id)
+			t.Fatalf("replica %d applied %v, want replica %d's %v",
+				m.id, m.machine.applied, survivors[0].id, first.applied)
 		}
-		var voters []uint64
-		if voters = m.replica.Members().GetVoters(); len(voters) != len(survivorIDs) {
+		if voters := m.replica.Members().GetVoters(); len(voters) != len(survivorIDs) {
 			t.Fatalf("replica %d has the voters %v, want %v", m.id, voters, survivorIDs)
 		}
 	}
-	if len(first.applied) < len(applied) || !slices.Equal(first.applied[:len(applied)], applied) {
-		t.Fatalf("recovery lost or changed applied values: %d before, %d after", len(applied), len(first.applied))
+
+	if len(first.applied) < len(applied) {
+		t.Fatalf("got %d applied values after recovery, want at least %d", len(first.applied), len(applied))
+	}
+	if got := first.applied[:len(applied)]; !slices.Equal(got, applied) {
+		t.Fatalf("recovery changed published values: got %v, want %v", got, applied)
 	}
 	at := slices.Index(first.applied, extraEntryValue)
 	if at < len(applied) {
 		t.Fatalf("got extra entry at position %d of %d, want at least %d", at, len(first.applied), len(applied))
 	}
-	if len(w.acked) == 0 {
-		t.Fatalf("no entry committed after recovery: %+v", w.states())
+	if len(g.acked) == 0 {
+		t.Fatalf("no entry committed after recovery: %+v", g.states())
 	}
 }
 
@@ -99,6 +108,7 @@ func (g *simGroup) forceRecovery(survivors []*member, lost []storage.ReplicaID) 
 		}
 		term = max(term, s.Term+1)
 	}
+
 	checkpoint, err := best.disk.Checkpoint(best.id)
 	if err != nil {
 		g.t.Fatal(err)
@@ -119,63 +129,76 @@ func (g *simGroup) forceRecovery(survivors []*member, lost []storage.ReplicaID) 
 
 // A learner that is the only survivor becomes the voter.
 func TestForcePromotesSurvivingLearner(t *testing.T) {
-	w := newEmptySimGroup(t, 1)
-	m := w.addMember(Bootstrap(7, 3, []storage.ReplicaID{1, 2}, []storage.ReplicaID{3, 4}))
-	w.forceRecovery([]*member{m}, []storage.ReplicaID{1, 2, 4})
-	w.start(m)
+	g := newEmptySimGroup(t, 1)
+	m := g.addMember(Bootstrap(7, 3, []storage.ReplicaID{1, 2}, []storage.ReplicaID{3, 4}))
+
+	g.forceRecovery([]*member{m}, []storage.ReplicaID{1, 2, 4})
+	g.start(m)
 	for range 100 {
 		m.replica.Tick()
-		w.processReady(m)
-		for len(m.queue) > 0 {
-			w.sync(m)
-			w.processReady(m)
-		}
+		g.processReady(m)
+		g.syncAll(m)
 	}
-	if s := m.replica.Status(); s.Role != Leader || !s.Established || len(m.replica.Members().GetVoters()) != 1 ||
-		len(m.replica.Members().GetLearners()) != 0 {
-		t.Fatalf("%+v, members %+v", s, m.replica.Members())
+
+	g.requireRole(m, Leader)
+	g.checkEstablishedOnlyVoter(m)
+	if learners := m.replica.Members().GetLearners(); len(learners) != 0 {
+		t.Errorf("got learners %v, want none", learners)
+	}
+}
+
+func (g *simGroup) checkEstablishedOnlyVoter(m *member) {
+	g.t.Helper()
+	if s := m.replica.Status(); !s.Established {
+		g.t.Fatalf("got status %+v, want an established leader", s)
+	}
+	if voters := m.replica.Members().GetVoters(); len(voters) != 1 {
+		g.t.Fatalf("got voters %v, want only replica %d", voters, m.id)
 	}
 }
 
 // The log already removes the lost member, but committing that entry needs the member's
 // acknowledgement. Force must commit it without adding a removal.
 func TestForceCommitsPendingRemoval(t *testing.T) {
-	w := newSimGroupOfSize(t, 2, 1, false)
-	leader := w.elect()
+	g := newSimGroupOfSize(t, 2, 1, false)
+	leader := g.elect()
+
 	change := &raftpb.ConfChangeV2{
 		Changes: []*raftpb.ConfChangeSingle{{Type: raftpb.ConfChangeRemoveNode.Enum(), NodeId: new(uint64(2))}},
 	}
 	if !leader.replica.ProposeMembers(change) {
 		t.Fatal("proposal dropped")
 	}
-	w.processReady(leader)
-	w.sync(leader)
-	w.crash(w.members[1])
-	w.crash(leader)
-	w.forceRecovery([]*member{leader}, []storage.ReplicaID{2})
-	w.start(leader)
-	w.members, w.network = w.members[:1], nil
-	w.advanceTicks(100)
-	if s := leader.replica.Status(); !s.Established || len(leader.replica.Members().GetVoters()) != 1 {
-		t.Fatalf("%+v, members %+v", s, leader.replica.Members())
-	}
+	g.processReady(leader)
+	g.sync(leader)
+
+	g.crash(g.members[1])
+	g.crash(leader)
+	g.forceRecovery([]*member{leader}, []storage.ReplicaID{2})
+	g.start(leader)
+	g.members, g.network = g.members[:1], nil
+	g.advanceTicks(100)
+
+	g.checkEstablishedOnlyVoter(leader)
 }
 
 func TestForceRejectsInvalidOptions(t *testing.T) {
-	w := newSimGroup(t, 1, false)
-	m := w.members[0]
-	w.crash(m)
+	g := newSimGroup(t, 1, false)
+	m := g.members[0]
+	g.crash(m)
 	checkpoint, err := m.disk.Checkpoint(m.id)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	good := ForceOptions{
-		State:      w.storedState(m),
+		State:      g.storedState(m),
 		Checkpoint: checkpoint,
 		Entries:    m.disk,
 		Lost:       []storage.ReplicaID{2, 3},
 		Term:       99,
 	}
+
 	for name, mutate := range map[string]func(*ForceOptions){
 		"term not increased":            func(f *ForceOptions) { f.Term = f.State.Term },
 		"lost replicas are not members": func(f *ForceOptions) { f.Lost = []storage.ReplicaID{8, 9} },

@@ -22,19 +22,21 @@ func TestUnreadableUnappliedEntryReturnsError(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			w := newSimGroup(t, 1, false)
-			m := w.elect()
+			g := newSimGroup(t, 1, false)
+			m := g.elect()
 			for range 4 {
 				m.replica.Propose(make([]byte, 64))
-				w.processReady(m)
-				w.drain()
+				g.processReady(m)
+				g.drain()
 			}
-			w.crash(m)
-			w.start(m)
+
+			g.crash(m)
+			g.start(m)
 			m.disk.CorruptEntry(m.id, BootstrapPosition.Index+2)
+
 			trigger(m.replica)
 			if _, err := m.replica.Ready(); !errors.Is(err, storage.ErrCorrupt) {
-				t.Errorf("got %v, want ErrCorrupt", err)
+				t.Errorf("Ready returned %v, want ErrCorrupt", err)
 			}
 		})
 	}

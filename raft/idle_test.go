@@ -34,11 +34,18 @@ func (g *simGroup) checkHeartbeatIsNoop(to *member, b IdleHeartbeat, m *raftpb.M
 	if err := to.replica.Step(m); err != nil {
 		g.t.Fatalf("replica %d: %v", to.id, err)
 	}
+
 	fx, err := to.replica.Ready()
-	if err != nil || len(fx.Writes)+len(fx.Applied)+len(fx.ChunkRequests) > 0 || to.replica.Status() != before {
-		g.t.Fatalf("idle replica %d with status %+v: %v was not a no-op: status %+v, effects %+v, error %v",
-			to.id, before, m, to.replica.Status(), fx, err)
+	if err != nil {
+		g.t.Fatalf("idle replica %d: Ready after %v: %v", to.id, m, err)
 	}
+	if len(fx.Writes)+len(fx.Applied)+len(fx.ChunkRequests) > 0 {
+		g.t.Fatalf("idle replica %d: got effects %+v for %v, want only messages", to.id, fx, m)
+	}
+	if after := to.replica.Status(); after != before {
+		g.t.Fatalf("idle replica %d: got status %+v after %v, want %+v", to.id, after, m, before)
+	}
+
 	switch n := len(fx.Messages); {
 	case before.Role == Leader && n == 0:
 	case before.Role != Leader && n == 1 && proto.Equal(fx.Messages[0], b.Out):
@@ -80,18 +87,22 @@ func (g *simGroup) runUntilIdle() {
 func TestMembersBecomeIdle(t *testing.T) {
 	heartbeats := 0
 	for seed := range int64(20) {
-		w := newSimGroup(t, seed, seed%2 == 0)
+		g := newSimGroup(t, seed, seed%2 == 0)
 		for range 3000 {
-			w.step(true)
+			g.step(true)
 		}
-		w.heal()
-		w.runUntilIdle()
+
+		g.heal()
+		g.runUntilIdle()
+
+		// The group returns to idle after further ticks and heartbeats.
 		for range 3000 {
-			w.step(false)
+			g.step(false)
 		}
-		w.runUntilIdle()
-		heartbeats += w.deferredHeartbeats
+		g.runUntilIdle()
+		heartbeats += g.deferredHeartbeats
 	}
+
 	if heartbeats < 100 {
 		t.Fatalf("got %d deferred heartbeats, want at least 100", heartbeats)
 	}
@@ -99,10 +110,10 @@ func TestMembersBecomeIdle(t *testing.T) {
 
 // A leader stops being idle on a new entry or a missed heartbeat response.
 func TestLeaderNotIdleWithPendingEntryOrMissedHeartbeat(t *testing.T) {
-	w := newSimGroup(t, 1, false)
-	w.runUntilIdle()
+	g := newSimGroup(t, 1, false)
+	g.runUntilIdle()
 	var leader *member
-	for _, m := range w.members {
+	for _, m := range g.members {
 		if m.replica.Status().Role == Leader {
 			leader = m
 		}
@@ -110,17 +121,19 @@ func TestLeaderNotIdleWithPendingEntryOrMissedHeartbeat(t *testing.T) {
 	if n := len(leader.replica.IdleHeartbeats()); n != 2 {
 		t.Fatalf("got %d idle heartbeats, want 2", n)
 	}
+
 	for range leader.replica.limits.HeartbeatTicks + 1 {
-		w.tick(leader)
-		w.processReady(leader)
+		g.tick(leader)
+		g.processReady(leader)
 	}
 	if leader.idleHeartbeats != nil {
 		t.Error("leader is idle despite missed heartbeat responses")
 	}
-	w.network = nil
-	w.runUntilIdle()
-	w.propose(leader)
-	w.processReady(leader)
+
+	g.network = nil
+	g.runUntilIdle()
+	g.propose(leader)
+	g.processReady(leader)
 	if leader.idleHeartbeats != nil {
 		t.Error("leader is idle despite an uncommitted entry")
 	}
@@ -130,26 +143,33 @@ func TestLeaderNotIdleWithPendingEntryOrMissedHeartbeat(t *testing.T) {
 // without a quorum is not idle.
 func TestIdleLeaderSendsHeartbeatsToAbsentMembers(t *testing.T) {
 	for _, size := range []int{3, 5, 7} {
-		w := newSimGroupOfSize(t, size, int64(size), false)
-		w.runUntilIdle()
-		i := slices.IndexFunc(w.members, func(m *member) bool { return m.replica.Status().Role == Leader })
-		leader, others := w.members[i], slices.Delete(slices.Clone(w.members), i, i+1)
+		g := newSimGroupOfSize(t, size, int64(size), false)
+		g.runUntilIdle()
+		i := slices.IndexFunc(g.members, func(m *member) bool { return m.replica.Status().Role == Leader })
+		leader := g.members[i]
+		others := slices.Delete(slices.Clone(g.members), i, i+1)
+
+		// Remove members one by one while a quorum remains.
 		for absent := 1; absent <= size/2; absent++ {
 			others[absent-1].replica, others[absent-1].removed = nil, true
-			w.propose(leader)
-			w.processReady(leader)
+			g.propose(leader)
+			g.processReady(leader)
+
 			for steps := 0; countAbsent(leader.idleHeartbeats) != absent; steps++ {
-				if w.step(false); steps > 200_000 {
-					t.Fatalf("%d members, %d absent: leader did not become idle: %v", size, absent, w.states())
+				g.step(false)
+				if steps > 200_000 {
+					t.Fatalf("%d members, %d absent: leader did not become idle: %v", size, absent, g.states())
 				}
 			}
-			w.checkIdleHeartbeats(leader)
+			g.checkIdleHeartbeats(leader)
 		}
+
+		// One more absent member costs the quorum.
 		others[size/2].replica, others[size/2].removed = nil, true
-		w.network, leader.deferredHeartbeats = nil, nil
+		g.network, leader.deferredHeartbeats = nil, nil
 		for range leader.replica.limits.ElectionTicks + 1 {
-			w.tick(leader)
-			w.processReady(leader)
+			g.tick(leader)
+			g.processReady(leader)
 		}
 		if leader.idleHeartbeats != nil {
 			t.Errorf("%d members: leader is idle without a quorum: %v", size, leader.idleHeartbeats)
@@ -174,6 +194,7 @@ func (g *simGroup) checkIdleHeartbeats(leader *member) {
 		g.tick(leader)
 		g.processReady(leader)
 	}
+
 	for _, b := range heartbeats {
 		if !slices.ContainsFunc(g.network, func(p packet) bool {
 			m, _ := p.payload.(*raftpb.Message)

@@ -77,8 +77,11 @@ func TestMemberOfFailedNodeRejoinsOnlyAfterResponding(t *testing.T) {
 
 	health = PeerHealthy
 	leader.replica.ClassifyMembers()
-	if inSync, caughtUp := leader.replica.InSync(), leader.replica.CaughtUp(); len(inSync)+len(caughtUp) != 4 {
-		t.Errorf("got ISR %v and caught-up voters %v before the replica has responded", inSync, caughtUp)
+	if got := leader.replica.InSync(); len(got) != 2 {
+		t.Errorf("got ISR %v before the replica has responded, want 2 replicas", got)
+	}
+	if got := leader.replica.CaughtUp(); len(got) != 2 {
+		t.Errorf("got caught-up voters %v before the replica has responded, want 2", got)
 	}
 
 	g.start(g.members[2])

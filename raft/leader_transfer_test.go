@@ -20,6 +20,7 @@ func (rs *reconfigSim) runTicks(ticks int, isolated ...storage.ReplicaID) {
 		}
 		return false
 	}
+
 	for range ticks {
 		for _, m := range rs.members {
 			m.replica.Tick()
@@ -44,6 +45,7 @@ func (rs *reconfigSim) deliverAll(lost func(packet) bool) {
 			}
 			rs.processReady(to)
 		}
+
 		for _, m := range rs.members {
 			for len(m.queue) > 0 {
 				busy = true
@@ -57,16 +59,27 @@ func (rs *reconfigSim) deliverAll(lost func(packet) bool) {
 // newGroupWithLeader creates a three-member group led by its first member.
 func newGroupWithLeader(t *testing.T) (*reconfigSim, *member) {
 	t.Helper()
-	d := newReconfigSim(newSimGroup(t, 1, false))
-	leader := d.members[0]
-	d.runTicks(3)
+	g := newReconfigSim(newSimGroup(t, 1, false))
+	leader := g.members[0]
+	g.runTicks(3)
+
 	leader.replica.Campaign()
-	d.processReady(leader)
-	d.runTicks(5)
+	g.processReady(leader)
+	g.runTicks(5)
+
 	if s := leader.replica.Status(); !s.Established {
-		t.Fatalf("%+v", s)
+		t.Fatalf("setup: got status %+v, want an established leader", s)
 	}
-	return d, leader
+	return g, leader
+}
+
+// requireNoTransfer ends the test unless m leads without a leadership transfer in progress.
+func (rs *reconfigSim) requireNoTransfer(m *member) {
+	rs.t.Helper()
+	rs.requireRole(m, Leader)
+	if got := m.replica.Status().Transferee; got != 0 {
+		rs.t.Fatalf("replica %d is transferring leadership to %d, want no transfer", m.id, got)
+	}
 }
 
 // proposeJointChange calls Reconfigure until the leader proposes the joint change.
@@ -86,50 +99,59 @@ func (rs *reconfigSim) proposeJointChange(leader *member) {
 // etcd/raft drops its proposal to leave a joint configuration during a leadership transfer. The
 // group must leave it even without further writes.
 func TestReconfigureRetriesDroppedAutoLeave(t *testing.T) {
-	d, leader := newGroupWithLeader(t)
-	d.want = TargetMembers{Voters: ids{1, 2, d.addEmptyReplica()}}
-	d.proposeJointChange(leader)
+	g, leader := newGroupWithLeader(t)
+	g.want = TargetMembers{Voters: ids{1, 2, g.addEmptyReplica()}}
+	g.proposeJointChange(leader)
+
+	// A transfer to an isolated replica blocks proposals until it times out.
 	leader.replica.node.TransferLeader(2) // bypasses canTransferTo
-	d.processReady(leader)
-	d.runTicks(30, 2)
-	if s, c := leader.replica.Status(), leader.replica.Members(); s.Role != Leader || s.Transferee != 0 ||
-		len(c.GetVotersOutgoing()) == 0 {
-		t.Fatalf("setup failed: want a leader in a joint configuration, got %+v %v", s, c)
+	g.processReady(leader)
+	g.runTicks(30, 2)
+	g.requireNoTransfer(leader)
+	if c := leader.replica.Members(); len(c.GetVotersOutgoing()) == 0 {
+		t.Fatalf("setup: got members %v, want a joint configuration", c)
 	}
+
 	for range 20 {
-		leader.replica.Reconfigure(d.want)
-		d.processReady(leader)
-		d.runTicks(2)
+		leader.replica.Reconfigure(g.want)
+		g.processReady(leader)
+		g.runTicks(2)
 	}
-	if c := leader.replica.Members(); !d.want.Matches(c) {
-		t.Fatalf("got members %v, want %v", c, d.want)
+
+	if c := leader.replica.Members(); !g.want.Matches(c) {
+		t.Fatalf("got members %v, want %v", c, g.want)
 	}
 }
 
 // A transfer requested during a membership change starts only after the change completes.
 func TestTransferWaitsForMembershipChange(t *testing.T) {
-	d, leader := newGroupWithLeader(t)
-	d.want = TargetMembers{Voters: ids{1, 2, d.addEmptyReplica()}}
-	d.proposeJointChange(leader)
+	g, leader := newGroupWithLeader(t)
+	g.want = TargetMembers{Voters: ids{1, 2, g.addEmptyReplica()}}
+	g.proposeJointChange(leader)
+
 	leader.replica.TransferLeadership(2)
-	d.processReady(leader)
+	g.processReady(leader)
 	if s := leader.replica.Status(); s.Transferee != 0 {
 		t.Fatalf("transfer started during a membership change: %+v", s)
 	}
-	d.runTicks(2)
-	if s := d.members[1].replica.Status(); s.Role != Leader || !d.want.Matches(d.members[1].replica.Members()) {
-		t.Fatalf("%+v, %v", s, d.members[1].replica.Members())
+
+	g.runTicks(2)
+	g.requireRole(g.members[1], Leader)
+	if got := g.members[1].replica.Members(); !g.want.Matches(got) {
+		t.Fatalf("the new leader has members %v, want %v", got, g.want)
 	}
 }
 
 // A replica receives MsgTimeoutNow in the same batch as the commit of its promotion. etcd/raft
 // alone would ignore the message, blocking proposals for an election timeout.
 func TestTimeoutNowDeferredUntilPromotionApplied(t *testing.T) {
-	d, leader := newGroupWithLeader(t)
-	four := d.addEmptyReplica()
-	d.want = TargetMembers{Voters: ids{1, 2, four}}
-	d.proposeJointChange(leader)
-	d.processReady(leader)
+	g, leader := newGroupWithLeader(t)
+	four := g.addEmptyReplica()
+	g.want = TargetMembers{Voters: ids{1, 2, four}}
+	g.proposeJointChange(leader)
+	g.processReady(leader)
+
+	// Hold the messages that would notify the new voter of the commit.
 	var held []*raftpb.Message
 	hold := func(p packet) bool {
 		m, ok := p.payload.(*raftpb.Message)
@@ -139,53 +161,55 @@ func TestTimeoutNowDeferredUntilPromotionApplied(t *testing.T) {
 		}
 		return later
 	}
-	d.deliverAll(hold)
-	last := d.members[four-1].replica
-	if !d.want.Matches(leader.replica.Members()) || d.want.Matches(last.Members()) {
-		t.Fatalf("setup failed: leader has members %v, new voter has %v", leader.replica.Members(), last.Members())
+
+	g.deliverAll(hold)
+	promoted := g.members[four-1]
+	if got := leader.replica.Members(); !g.want.Matches(got) {
+		t.Fatalf("setup: the leader has members %v, want %v", got, g.want)
 	}
+	if got := promoted.replica.Members(); g.want.Matches(got) {
+		t.Fatalf("setup: the new voter already has members %v, want its promotion unapplied", got)
+	}
+
 	leader.replica.TransferLeadership(four)
-	d.processReady(leader)
-	d.deliverAll(hold)
-	if leader.replica.Status().Transferee != four {
-		t.Fatalf("%+v", leader.replica.Status())
+	g.processReady(leader)
+	g.deliverAll(hold)
+	if got := leader.replica.Status().Transferee; got != four {
+		t.Fatalf("got transferee %d, want %d", got, four)
 	}
-	for _, m := range held {
-		if err := last.Step(m); err != nil {
-			t.Fatal(err)
-		}
-	}
-	d.processReady(d.members[four-1])
-	d.deliverAll(func(packet) bool { return false })
-	if s := last.Status(); s.Role != Leader {
-		t.Fatalf("transferee was not elected: %+v; old leader: %+v", s, leader.replica.Status())
-	}
+
+	g.mustStep(promoted, held...)
+	g.processReady(promoted)
+	g.deliverAll(func(packet) bool { return false })
+
+	g.requireRole(promoted, Leader)
 }
 
 // The transfer succeeds although the first MsgTimeoutNow is lost.
 func TestTimeoutNowIsRetried(t *testing.T) {
-	d, leader := newGroupWithLeader(t)
+	g, leader := newGroupWithLeader(t)
+
 	leader.replica.TransferLeadership(2)
-	d.processReady(leader)
-	d.network = nil
-	d.runTicks(2)
-	if s := d.members[1].replica.Status(); s.Role != Leader {
-		t.Fatalf("%+v, %+v", s, leader.replica.Status())
-	}
+	g.processReady(leader)
+	g.network = nil
+	g.runTicks(2)
+
+	g.requireRole(g.members[1], Leader)
 }
 
 // If the transferee has just crashed, the leader resumes accepting proposals well before an
 // election timeout.
 func TestTransferAbortsIfTransfereeUnresponsive(t *testing.T) {
-	d, leader := newGroupWithLeader(t)
+	g, leader := newGroupWithLeader(t)
+
 	leader.replica.TransferLeadership(2)
-	d.processReady(leader)
-	d.runTicks(timeoutNowTicks, 2)
-	if s := leader.replica.Status(); s.Role != Leader || s.Transferee != 0 {
-		t.Fatalf("%+v", s)
-	}
-	d.simGroup.propose(leader)
-	d.processReady(leader)
+	g.processReady(leader)
+	g.runTicks(timeoutNowTicks, 2)
+	g.requireNoTransfer(leader)
+
+	// The transferee's MsgTimeoutNow arrives after the leader has appended another entry.
+	g.simGroup.propose(leader)
+	g.processReady(leader)
 	last := leader.replica.Status().Last
 	stale := &raftpb.Message{
 		Type:  raftpb.MsgTimeoutNow.Enum(),
@@ -194,85 +218,79 @@ func TestTransferAbortsIfTransfereeUnresponsive(t *testing.T) {
 		Term:  new(leader.replica.Status().Term),
 		Index: new(last - 1),
 	}
-	d.runTicks(5)
-	if err := d.members[1].replica.Step(stale); err != nil { // delayed MsgTimeoutNow
-		t.Fatal(err)
-	}
-	d.processReady(d.members[1])
-	d.runTicks(5)
-	if s := leader.replica.Status(); s.Role != Leader || s.Applied != last {
-		t.Fatalf("stale MsgTimeoutNow deposed the leader: %+v", s)
+	g.runTicks(5)
+	g.mustStep(g.members[1], stale)
+	g.processReady(g.members[1])
+	g.runTicks(5)
+	g.requireRole(leader, Leader)
+	if got := leader.replica.Status().Applied; got != last {
+		t.Fatalf("got applied index %d after the stale MsgTimeoutNow, want %d", got, last)
 	}
 }
 
 // A stalled leader receives a transfer request and many ticks in one batch. It must not abort the
 // transfer and accept proposals that the campaigning transferee lacks.
 func TestTransferIgnoresBatchedTicks(t *testing.T) {
-	d, leader := newGroupWithLeader(t)
+	g, leader := newGroupWithLeader(t)
+
 	leader.replica.TransferLeadership(2)
 	for range leader.replica.limits.ElectionTicks * 3 / 2 { // exceeds etcd/raft's own transfer timeout
 		leader.replica.Tick()
 	}
-	d.simGroup.propose(leader)
-	d.processReady(leader)
+	g.simGroup.propose(leader)
+	g.processReady(leader)
+
 	if s := leader.replica.Status(); s.Transferee != 2 {
-		t.Errorf("leader aborted the transfer: %+v", s)
+		t.Errorf("got transferee %d after the ticks, want 2", s.Transferee)
 	}
-	d.deliverAll(func(packet) bool { return false })
-	if s := d.members[1].replica.Status(); s.Role != Leader {
-		t.Errorf("transferee was not elected: %+v; old leader: %+v", s, leader.replica.Status())
-	}
+
+	g.deliverAll(func(packet) bool { return false })
+	g.requireRole(g.members[1], Leader)
 }
 
 // A stable replica receives its accumulated ticks in the same batch as MsgTimeoutNow. They must not
 // expire the message.
 func TestTimeoutNowIgnoresBatchedTicks(t *testing.T) {
-	d, leader := newGroupWithLeader(t)
+	g, leader := newGroupWithLeader(t)
+
 	leader.replica.TransferLeadership(2)
-	d.processReady(leader)
-	transferee := d.members[1]
-	for _, p := range d.network {
+	g.processReady(leader)
+
+	transferee := g.members[1]
+	for _, p := range g.network {
 		if m, ok := p.payload.(*raftpb.Message); ok && p.to == 2 {
-			if err := transferee.replica.Step(m); err != nil {
-				t.Fatal(err)
-			}
+			g.mustStep(transferee, m)
 		}
 	}
 	for range timeoutNowTicks {
 		transferee.replica.Tick()
 	}
-	d.processReady(transferee)
-	if s := transferee.replica.Status(); s.Role != Candidate {
-		t.Errorf("got transferee status %+v, want a candidate", s)
-	}
+	g.processReady(transferee)
+
+	g.requireRole(transferee, Candidate)
 }
 
 // The old leader learns of the new leader in the same batch as a tick. It must not request a
 // transfer back to itself.
 func TestTransferNotReversedByOldLeader(t *testing.T) {
-	d, leader := newGroupWithLeader(t)
+	g, leader := newGroupWithLeader(t)
+
+	// Complete the transfer while holding all messages to the old leader.
 	leader.replica.TransferLeadership(2)
-	d.processReady(leader)
+	g.processReady(leader)
 	var held []*raftpb.Message
-	d.deliverAll(func(p packet) bool {
+	g.deliverAll(func(p packet) bool {
 		m, ok := p.payload.(*raftpb.Message)
 		if ok && p.to == 1 {
 			held = append(held, m)
 		}
 		return ok && p.to == 1
 	})
-	if s := d.members[1].replica.Status(); s.Role != Leader {
-		t.Fatalf("transferee was not elected: %+v", s)
-	}
-	for _, m := range held {
-		if err := leader.replica.Step(m); err != nil {
-			t.Fatal(err)
-		}
-	}
+	g.requireRole(g.members[1], Leader)
+
+	g.mustStep(leader, held...)
 	leader.replica.Tick()
-	d.processReady(leader)
-	d.deliverAll(func(packet) bool { return false })
-	if s := d.members[1].replica.Status(); s.Role != Leader || s.Transferee != 0 {
-		t.Errorf("transfer was reversed: new leader %+v, old leader %+v", s, leader.replica.Status())
-	}
+	g.processReady(leader)
+	g.deliverAll(func(packet) bool { return false })
+	g.requireNoTransfer(g.members[1])
 }

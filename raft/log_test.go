@@ -11,20 +11,26 @@ import (
 func TestDurableLogDiscardsCompactedTerms(t *testing.T) {
 	const retained, entriesPerTerm = 6, 3
 	termOf := func(index uint64) uint64 { return 1 + index/entriesPerTerm }
-	l := &durableLog{firstRunIndex: 1}
+	log := &durableLog{firstRunIndex: 1}
+
 	for last := uint64(1); last < 100; last++ {
-		l.onAppended([]*raftpb.Entry{{Index: new(last), Term: new(termOf(last))}})
+		log.onAppended([]*raftpb.Entry{{Index: new(last), Term: new(termOf(last))}})
 		if last <= retained {
 			continue
 		}
-		l.onCompacted(storage.Position{Index: last - retained, Term: termOf(last - retained)})
+		log.onCompacted(storage.Position{Index: last - retained, Term: termOf(last - retained)})
+
 		for i := last - retained; i <= last; i++ {
-			if term, err := l.Term(i); term != termOf(i) || err != nil {
-				t.Fatalf("Term(%d) = %d, %v, want %d", i, term, err, termOf(i))
+			term, err := log.Term(i)
+			if err != nil {
+				t.Fatalf("Term(%d): %v", i, err)
+			}
+			if term != termOf(i) {
+				t.Fatalf("Term(%d) = %d, want %d", i, term, termOf(i))
 			}
 		}
-		if limit := retained/entriesPerTerm + 1; len(l.runs) > limit {
-			t.Fatalf("the log has %d term runs at index %d, want at most %d", len(l.runs), last, limit)
+		if limit := retained/entriesPerTerm + 1; len(log.runs) > limit {
+			t.Fatalf("the log has %d term runs at index %d, want at most %d", len(log.runs), last, limit)
 		}
 	}
 }

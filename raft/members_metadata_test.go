@@ -32,6 +32,7 @@ func (rm *reassignmentModel) applyCommand(c metadata.Command) metadata.Result {
 	if err != nil {
 		rm.t.Fatal(err)
 	}
+
 	rm.index++
 	r, err := rm.meta.Apply(rm.index, 1, data)
 	if err != nil {
@@ -62,6 +63,7 @@ func (rm *reassignmentModel) stepLeader() {
 	for _, r := range append(toReplicaIDs(rm.conf.Voters), toReplicaIDs(rm.conf.Learners)...) {
 		health[r] = MemberHealth{Reachable: true, Promotable: true}
 	}
+
 	rm.applied++
 	leader := storage.ReplicaID(rm.conf.Voters[0])
 	switch next := nextReconfigStep(rm.conf, rm.targetMembers(), leader, health); {
@@ -90,70 +92,93 @@ func (rm *reassignmentModel) queueReport() {
 // leader and the metadata must eventually agree, regardless of delays.
 func TestMetadataNeverDropsActiveMember(t *testing.T) {
 	proptest.Check(t, longtest.Size(25, 100), func(t *rapid.T) {
-		s := &reassignmentModel{t: t, meta: metadata.NewMachine(), conf: &raftpb.ConfState{}}
+		model := &reassignmentModel{t: t, meta: metadata.NewMachine(), conf: &raftpb.ConfState{}}
 		initialNodes := map[metadata.NodeID]uint64{1: 100, 2: 200, 3: 300, 4: 400}
-		s.applyCommand(metadata.Command{FormCluster: &metadata.FormCluster{ClusterID: "c", InitialNodes: initialNodes}})
+		model.applyCommand(metadata.Command{
+			FormCluster: &metadata.FormCluster{ClusterID: "c", InitialNodes: initialNodes},
+		})
 		for n, incarnation := range initialNodes {
-			s.applyCommand(metadata.Command{
+			model.applyCommand(metadata.Command{
 				RegisterNode: &metadata.RegisterNode{
 					Node: metadata.Node{ID: n, Incarnation: incarnation, Control: fmt.Sprint(n)},
 				},
 			})
 		}
-		s.applyCommand(metadata.Command{
+
+		model.applyCommand(metadata.Command{
 			CreateTopic: &metadata.CreateTopic{
 				Name: "t", ID: metadata.TopicID{1}, Placement: [][]metadata.NodeID{{1, 2, 3}},
 			},
 		})
-		s.leaderView = s.meta.Image().Partition("t", 0)
-		s.raftGroup = s.leaderView.RaftGroup
-		for _, r := range s.leaderView.Replicas {
-			s.conf.Voters = append(s.conf.Voters, uint64(r.ID))
+		model.leaderView = model.meta.Image().Partition("t", 0)
+		model.raftGroup = model.leaderView.RaftGroup
+		for _, r := range model.leaderView.Replicas {
+			model.conf.Voters = append(model.conf.Voters, uint64(r.ID))
 		}
+
+		// Interleave the operator's commands with the steps of the leader and the metadata.
 		t.Repeat(map[string]func(*rapid.T){
 			"move": func(t *rapid.T) {
+				nodes := rapid.Permutation([]metadata.NodeID{1, 2, 3, 4}).Draw(t, "nodes")
+				replicas := rapid.IntRange(1, 4).Draw(t, "replicas")
 				var targets []metadata.Target
-				for _, n := range rapid.Permutation([]metadata.NodeID{1, 2, 3, 4}).Draw(t,
-					"nodes")[:rapid.IntRange(1, 4).Draw(t, "replicas")] {
+				for _, n := range nodes[:replicas] {
 					targets = append(targets, metadata.Target{Node: n})
 				}
-				s.applyCommand(metadata.Command{
-					AlterReplicas: &metadata.AlterReplicas{RaftGroup: s.raftGroup, Targets: targets},
+				model.applyCommand(metadata.Command{
+					AlterReplicas: &metadata.AlterReplicas{RaftGroup: model.raftGroup, Targets: targets},
 				})
 			},
+
 			"cancel": func(t *rapid.T) {
-				origin := s.partition().OriginalVoters()
-				s.applyCommand(metadata.Command{CancelMove: &metadata.CancelMove{RaftGroup: s.raftGroup}})
-				if got := s.partition().VoterNodes(); !slices.Equal(got, origin) {
+				origin := model.partition().OriginalVoters()
+				model.applyCommand(metadata.Command{CancelMove: &metadata.CancelMove{RaftGroup: model.raftGroup}})
+				if got := model.partition().VoterNodes(); !slices.Equal(got, origin) {
 					t.Fatalf("got voters %v after a cancellation, want %v", got, origin)
 				}
 			},
-			"hear":   func(*rapid.T) { s.leaderView = s.partition() },
-			"lead":   func(*rapid.T) { s.stepLeader() },
-			"report": func(*rapid.T) { s.queueReport() },
+
+			"hear":   func(*rapid.T) { model.leaderView = model.partition() },
+			"lead":   func(*rapid.T) { model.stepLeader() },
+			"report": func(*rapid.T) { model.queueReport() },
+
 			"settle": func(t *rapid.T) {
-				if len(s.reports) == 0 {
+				if len(model.reports) == 0 {
 					return // no report is in flight
 				}
-				at := rapid.IntRange(0, len(s.reports)-1).Draw(t, "report")
-				s.applyCommand(metadata.Command{
-					ReportMembership: &metadata.ReportMembership{RaftGroups: s.reports[at : at+1]},
+				at := rapid.IntRange(0, len(model.reports)-1).Draw(t, "report")
+				model.applyCommand(metadata.Command{
+					ReportMembership: &metadata.ReportMembership{RaftGroups: model.reports[at : at+1]},
 				})
-				s.reports = slices.Delete(s.reports, at, at+1)
+				model.reports = slices.Delete(model.reports, at, at+1)
 			},
-			"": func(t *rapid.T) { s.checkMembersInMetadata(t) },
+
+			"": func(t *rapid.T) { model.checkMembersInMetadata(t) },
 		})
+
+		// Without further commands or delays, both sides must converge.
 		for range 30 {
-			s.leaderView = s.partition()
-			s.stepLeader()
-			if s.queueReport(); len(s.reports) > 0 {
-				s.applyCommand(metadata.Command{ReportMembership: &metadata.ReportMembership{RaftGroups: s.reports}})
-				s.reports = nil
+			model.leaderView = model.partition()
+			model.stepLeader()
+			model.queueReport()
+			if len(model.reports) > 0 {
+				model.applyCommand(metadata.Command{
+					ReportMembership: &metadata.ReportMembership{RaftGroups: model.reports},
+				})
+				model.reports = nil
 			}
-			s.checkMembersInMetadata(t)
+			model.checkMembersInMetadata(t)
 		}
-		if p := s.partition(); p.IsReconfiguring() || p.Move != nil || !s.targetMembers().Matches(s.conf) {
-			t.Fatalf("final members %v do not match metadata %+v", s.conf, p)
+
+		p := model.partition()
+		if p.IsReconfiguring() {
+			t.Fatalf("the partition is still reconfiguring: %+v; members %v", p, model.conf)
+		}
+		if p.Move != nil {
+			t.Fatalf("got move %+v, want none; members %v", p.Move, model.conf)
+		}
+		if want := model.targetMembers(); !want.Matches(model.conf) {
+			t.Fatalf("got final members %v, want %+v", model.conf, want)
 		}
 	})
 }

@@ -20,18 +20,25 @@ func TestSimMembershipChangesLoseNoWrites(t *testing.T) {
 	for seed := range seeds(60) {
 		for _, compact := range []bool{false, true} {
 			t.Run(fmt.Sprintf("seed=%d,compact=%v", seed, compact), func(t *testing.T) {
-				d := newReconfigSim(newSimGroup(t, seed, compact))
+				g := newReconfigSim(newSimGroup(t, seed, compact))
 				for range 12_000 {
-					d.step(true)
+					g.step(true)
 				}
-				d.heal()
-				acked, changes, rejected = acked+len(d.acked), changes+d.changes, rejected+d.rejected
+
+				g.heal()
+				acked += len(g.acked)
+				changes += g.changes
+				rejected += g.rejected
 			})
 		}
 	}
+
 	t.Logf("%d values acknowledged, %d membership changes proposed, %d rejected", acked, changes, rejected)
-	if acked < 10_000 || changes < 500 {
-		t.Fatal("insufficient coverage: too few writes or membership changes")
+	if acked < 10_000 {
+		t.Errorf("insufficient coverage: %d values acknowledged, want at least 10000", acked)
+	}
+	if changes < 500 {
+		t.Errorf("insufficient coverage: %d membership changes, want at least 500", changes)
 	}
 }
 
@@ -43,11 +50,11 @@ type reconfigSim struct {
 }
 
 func newReconfigSim(w *simGroup) *reconfigSim {
-	d := &reconfigSim{simGroup: w}
+	g := &reconfigSim{simGroup: w}
 	for _, m := range w.members {
-		d.want.Voters = append(d.want.Voters, m.id)
+		g.want.Voters = append(g.want.Voters, m.id)
 	}
-	return d
+	return g
 }
 
 func (rs *reconfigSim) step(faults bool) {
@@ -144,6 +151,7 @@ func (rs *reconfigSim) heal() {
 			break
 		}
 	}
+
 	if !rs.converged() {
 		for _, m := range rs.members {
 			if m.replica == nil {
@@ -154,6 +162,7 @@ func (rs *reconfigSim) heal() {
 		}
 		rs.t.Fatalf("group did not converge to %v; %d messages in flight", rs.want, len(rs.network))
 	}
+
 	var left []*member
 	for _, m := range rs.members {
 		if !rs.isTarget(m) {
@@ -184,8 +193,9 @@ func (rs *reconfigSim) converged() bool {
 
 // An uninitialized replica ignores vote requests and never campaigns.
 func TestUninitializedReplicaDoesNotVoteOrCampaign(t *testing.T) {
-	d := newReconfigSim(newSimGroup(t, 1, false))
-	m := d.members[d.addEmptyReplica()-1]
+	g := newReconfigSim(newSimGroup(t, 1, false))
+	m := g.members[g.addEmptyReplica()-1]
+
 	for _, kind := range []raftpb.MessageType{raftpb.MsgVote, raftpb.MsgPreVote} {
 		err := m.replica.Step(&raftpb.Message{
 			Type:    kind.Enum(),
@@ -198,17 +208,33 @@ func TestUninitializedReplicaDoesNotVoteOrCampaign(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		fx, err := m.replica.Ready()
-		if err != nil || len(fx.Messages)+len(fx.Writes) > 0 {
-			t.Fatalf("%s: got messages %v, writes %v, error %v; want none", kind, fx.Messages, fx.Writes, err)
+		if err != nil {
+			t.Fatalf("%s: Ready: %v", kind, err)
+		}
+		if len(fx.Messages) > 0 {
+			t.Fatalf("%s: got messages %v, want none", kind, fx.Messages)
+		}
+		if len(fx.Writes) > 0 {
+			t.Fatalf("%s: got writes %v, want none", kind, fx.Writes)
 		}
 	}
+
 	for range 200 {
 		m.replica.Tick()
 		m.replica.Campaign()
 	}
-	d.processReady(m)
-	if s := m.replica.Status(); s.Term != 0 || s.Elections != 0 || len(d.network) > 0 {
-		t.Fatalf("uninitialized replica campaigned: %+v", s)
+	g.processReady(m)
+
+	status := m.replica.Status()
+	if status.Term != 0 {
+		t.Errorf("got term %d, want 0", status.Term)
+	}
+	if status.Elections != 0 {
+		t.Errorf("got %d elections, want 0", status.Elections)
+	}
+	if len(g.network) > 0 {
+		t.Errorf("got messages %v, want none", g.network)
 	}
 }

@@ -57,78 +57,181 @@ func TestNextReconfigStep(t *testing.T) {
 		return m
 	}
 	racks := map[storage.ReplicaID]string{1: "a", 2: "b", 3: "c", 4: "a", 5: "b", 6: "c"}
+
 	for name, c := range map[string]struct {
 		conf   *raftpb.ConfState
-		want   TargetMembers
+		target TargetMembers
 		health map[storage.ReplicaID]MemberHealth
-		next   string
+		want   string
 	}{
-		"target reached": {newConf([]uint64{1, 2, 3}, nil), TargetMembers{Voters: ids{3, 1, 2}},
-			nil, "done"},
-		"new member joins as learner": {newConf([]uint64{1, 2, 3}, nil), TargetMembers{Voters: ids{1, 2, 4}},
-			all(ready, 2, 3), "+l4"},
-		"learner is catching up": {newConf([]uint64{1, 2, 3}, []uint64{4}),
-			TargetMembers{Voters: ids{1, 2, 4}}, all(near, 2, 3, 4), "wait: the new replicas catch up (1 remaining)"},
-		"learner replaces voter": {newConf([]uint64{1, 2, 3}, []uint64{4}),
-			TargetMembers{Voters: ids{1, 2, 4}}, all(ready, 2, 3, 4), "+v4 -3"},
-		"one of two learners is ready": {newConf([]uint64{1, 2, 3}, []uint64{4, 5}),
-			TargetMembers{Voters: ids{1, 4, 5}}, all(ready, 2, 4), "wait: the new replicas catch up (1 remaining)"},
-		"lost voter replaced early": {newConf([]uint64{1, 2, 3}, []uint64{4, 5}),
-			TargetMembers{Voters: ids{1, 4, 5}, Lost: ids{3}}, all(ready, 2, 4), "+v4 -3"},
-		"lost voter replaced in its rack": {newConf([]uint64{1, 2, 3}, []uint64{4, 5, 6}),
-			TargetMembers{Voters: ids{4, 5, 6}, Lost: ids{3}, Racks: racks}, all(ready, 2, 5, 6), "+v6 -3"},
-		"lost voter replaced in any rack": {newConf([]uint64{1, 2, 3}, []uint64{4, 5, 6}),
-			TargetMembers{Voters: ids{4, 5, 6}, Lost: ids{3}, Racks: racks}, all(ready, 2, 5), "+v5 -3"},
-		"crowded rack relieved early": {newConf([]uint64{1, 2, 5}, []uint64{4, 6}),
-			TargetMembers{Voters: ids{4, 5, 6}, Lost: ids{3}, Racks: racks}, all(ready, 2, 5, 6), "+v6 -2"},
-		"crowding not moved to another rack": {newConf([]uint64{1, 2, 5}, []uint64{4, 6}),
-			TargetMembers{Voters: ids{4, 5, 6}, Lost: ids{3}, Racks: racks}, all(ready, 2, 4, 5),
-			"wait: the new replicas catch up (1 remaining)"},
-		"spread voters replaced together": {newConf([]uint64{1, 2, 3}, []uint64{4, 5, 6}),
-			TargetMembers{Voters: ids{4, 5, 6}, Racks: racks}, all(ready, 2, 3, 5, 6),
-			"wait: the new replicas catch up (1 remaining)"},
-		"single voter joined early": {newConf([]uint64{1}, []uint64{2, 3}),
-			TargetMembers{Voters: ids{1, 2, 3}}, all(ready, 2), "+v2"},
-		"outgoing leader transfers": {&raftpb.ConfState{Voters: []uint64{2}, VotersOutgoing: []uint64{1}},
-			TargetMembers{Voters: ids{2}}, all(ready, 2), ">2"},
-		"fewer replicas": {newConf([]uint64{1, 2, 3}, nil), TargetMembers{Voters: ids{1, 2}},
-			all(ready, 2, 3), "-3"},
-		"voter demoted": {newConf([]uint64{1, 2, 3}, nil), TargetMembers{Voters: ids{1, 2}, Learners: ids{3}},
-			all(ready, 2, 3), "+l3"},
-		"learner promoted": {newConf([]uint64{1, 2}, []uint64{3}),
-			TargetMembers{Voters: ids{1, 2, 3}}, all(ready, 2, 3), "+v3"},
-		"removed voter not re-added": {newConf([]uint64{1, 2, 4}, nil),
-			TargetMembers{Voters: ids{1, 2, 3}, Joined: ids{3}},
-			all(ready, 2, 4), "wait: the new replicas catch up (1 remaining)"},
-		"removed learner not re-added": {newConf([]uint64{1, 2}, nil),
-			TargetMembers{Voters: ids{1, 2}, Learners: ids{3}, Joined: ids{3}},
-			all(ready, 2), "wait: the metadata assigns a replacement for a removed replica"},
-		"removal canceled in time": {newConf([]uint64{1, 2, 3}, []uint64{4}),
-			TargetMembers{Voters: ids{1, 2, 3}, Joined: ids{3}}, all(ready, 2, 3, 4), "-4"},
-		"unwanted learner": {newConf([]uint64{1, 2}, []uint64{9}), TargetMembers{Voters: ids{1, 2}},
-			all(ready, 2), "-9"},
-		"departing leader transfers": {newConf([]uint64{1, 2, 3}, nil), TargetMembers{Voters: ids{3, 2}},
-			all(near, 2, 3), ">3"},
-		"transfer precedes removals": {newConf([]uint64{1, 2, 3, 4}, nil), TargetMembers{Voters: ids{4}},
-			all(ready, 2, 3, 4), ">4"},
-		"removed leader": {newConf([]uint64{2, 3}, nil), TargetMembers{Voters: ids{4, 5}},
-			all(ready, 2, 3), ">2"},
-		"no reachable transferee": {newConf([]uint64{2}, nil), TargetMembers{Voters: ids{2}}, nil,
-			"wait: another voter is reachable for leadership transfer"},
-		"single voter promotes successor": {newConf([]uint64{1}, []uint64{2}), TargetMembers{Voters: ids{2}},
-			all(ready, 2), "+v2 -1"},
-		"no majority of the new voters": {newConf([]uint64{1, 2, 3}, []uint64{4}),
-			TargetMembers{Voters: ids{2, 3, 4}}, all(ready, 4),
-			"wait: a quorum of the new voters is reachable (currently 1 of 3)"},
-		"joint with auto-leave": {&raftpb.ConfState{
-			Voters: []uint64{1}, VotersOutgoing: []uint64{2}, AutoLeave: new(true),
-		}, TargetMembers{Voters: ids{1}}, nil, "wait: the joint configuration ends"},
-		"joint without auto-leave": {&raftpb.ConfState{Voters: []uint64{1}, VotersOutgoing: []uint64{2}},
-			TargetMembers{Voters: ids{1}}, nil, "leave"},
+		"target reached": {
+			conf:   newConf([]uint64{1, 2, 3}, nil),
+			target: TargetMembers{Voters: ids{3, 1, 2}},
+			want:   "done",
+		},
+		"new member joins as learner": {
+			conf:   newConf([]uint64{1, 2, 3}, nil),
+			target: TargetMembers{Voters: ids{1, 2, 4}},
+			health: all(ready, 2, 3),
+			want:   "+l4",
+		},
+		"learner is catching up": {
+			conf:   newConf([]uint64{1, 2, 3}, []uint64{4}),
+			target: TargetMembers{Voters: ids{1, 2, 4}},
+			health: all(near, 2, 3, 4),
+			want:   "wait: the new replicas catch up (1 remaining)",
+		},
+		"learner replaces voter": {
+			conf:   newConf([]uint64{1, 2, 3}, []uint64{4}),
+			target: TargetMembers{Voters: ids{1, 2, 4}},
+			health: all(ready, 2, 3, 4),
+			want:   "+v4 -3",
+		},
+		"one of two learners is ready": {
+			conf:   newConf([]uint64{1, 2, 3}, []uint64{4, 5}),
+			target: TargetMembers{Voters: ids{1, 4, 5}},
+			health: all(ready, 2, 4),
+			want:   "wait: the new replicas catch up (1 remaining)",
+		},
+		"lost voter replaced early": {
+			conf:   newConf([]uint64{1, 2, 3}, []uint64{4, 5}),
+			target: TargetMembers{Voters: ids{1, 4, 5}, Lost: ids{3}},
+			health: all(ready, 2, 4),
+			want:   "+v4 -3",
+		},
+		"lost voter replaced in its rack": {
+			conf:   newConf([]uint64{1, 2, 3}, []uint64{4, 5, 6}),
+			target: TargetMembers{Voters: ids{4, 5, 6}, Lost: ids{3}, Racks: racks},
+			health: all(ready, 2, 5, 6),
+			want:   "+v6 -3",
+		},
+		"lost voter replaced in any rack": {
+			conf:   newConf([]uint64{1, 2, 3}, []uint64{4, 5, 6}),
+			target: TargetMembers{Voters: ids{4, 5, 6}, Lost: ids{3}, Racks: racks},
+			health: all(ready, 2, 5),
+			want:   "+v5 -3",
+		},
+		"crowded rack relieved early": {
+			conf:   newConf([]uint64{1, 2, 5}, []uint64{4, 6}),
+			target: TargetMembers{Voters: ids{4, 5, 6}, Lost: ids{3}, Racks: racks},
+			health: all(ready, 2, 5, 6),
+			want:   "+v6 -2",
+		},
+		"crowding not moved to another rack": {
+			conf:   newConf([]uint64{1, 2, 5}, []uint64{4, 6}),
+			target: TargetMembers{Voters: ids{4, 5, 6}, Lost: ids{3}, Racks: racks},
+			health: all(ready, 2, 4, 5),
+			want:   "wait: the new replicas catch up (1 remaining)",
+		},
+		"spread voters replaced together": {
+			conf:   newConf([]uint64{1, 2, 3}, []uint64{4, 5, 6}),
+			target: TargetMembers{Voters: ids{4, 5, 6}, Racks: racks},
+			health: all(ready, 2, 3, 5, 6),
+			want:   "wait: the new replicas catch up (1 remaining)",
+		},
+		"single voter joined early": {
+			conf:   newConf([]uint64{1}, []uint64{2, 3}),
+			target: TargetMembers{Voters: ids{1, 2, 3}},
+			health: all(ready, 2),
+			want:   "+v2",
+		},
+		"outgoing leader transfers": {
+			conf:   &raftpb.ConfState{Voters: []uint64{2}, VotersOutgoing: []uint64{1}},
+			target: TargetMembers{Voters: ids{2}},
+			health: all(ready, 2),
+			want:   ">2",
+		},
+		"fewer replicas": {
+			conf:   newConf([]uint64{1, 2, 3}, nil),
+			target: TargetMembers{Voters: ids{1, 2}},
+			health: all(ready, 2, 3),
+			want:   "-3",
+		},
+		"voter demoted": {
+			conf:   newConf([]uint64{1, 2, 3}, nil),
+			target: TargetMembers{Voters: ids{1, 2}, Learners: ids{3}},
+			health: all(ready, 2, 3),
+			want:   "+l3",
+		},
+		"learner promoted": {
+			conf:   newConf([]uint64{1, 2}, []uint64{3}),
+			target: TargetMembers{Voters: ids{1, 2, 3}},
+			health: all(ready, 2, 3),
+			want:   "+v3",
+		},
+		"removed voter not re-added": {
+			conf:   newConf([]uint64{1, 2, 4}, nil),
+			target: TargetMembers{Voters: ids{1, 2, 3}, Joined: ids{3}},
+			health: all(ready, 2, 4),
+			want:   "wait: the new replicas catch up (1 remaining)",
+		},
+		"removed learner not re-added": {
+			conf:   newConf([]uint64{1, 2}, nil),
+			target: TargetMembers{Voters: ids{1, 2}, Learners: ids{3}, Joined: ids{3}},
+			health: all(ready, 2),
+			want:   "wait: the metadata assigns a replacement for a removed replica",
+		},
+		"removal canceled in time": {
+			conf:   newConf([]uint64{1, 2, 3}, []uint64{4}),
+			target: TargetMembers{Voters: ids{1, 2, 3}, Joined: ids{3}},
+			health: all(ready, 2, 3, 4),
+			want:   "-4",
+		},
+		"unwanted learner": {
+			conf:   newConf([]uint64{1, 2}, []uint64{9}),
+			target: TargetMembers{Voters: ids{1, 2}},
+			health: all(ready, 2),
+			want:   "-9",
+		},
+		"departing leader transfers": {
+			conf:   newConf([]uint64{1, 2, 3}, nil),
+			target: TargetMembers{Voters: ids{3, 2}},
+			health: all(near, 2, 3),
+			want:   ">3",
+		},
+		"transfer precedes removals": {
+			conf:   newConf([]uint64{1, 2, 3, 4}, nil),
+			target: TargetMembers{Voters: ids{4}},
+			health: all(ready, 2, 3, 4),
+			want:   ">4",
+		},
+		"removed leader": {
+			conf:   newConf([]uint64{2, 3}, nil),
+			target: TargetMembers{Voters: ids{4, 5}},
+			health: all(ready, 2, 3),
+			want:   ">2",
+		},
+		"no reachable transferee": {
+			conf:   newConf([]uint64{2}, nil),
+			target: TargetMembers{Voters: ids{2}},
+			want:   "wait: another voter is reachable for leadership transfer",
+		},
+		"single voter promotes successor": {
+			conf:   newConf([]uint64{1}, []uint64{2}),
+			target: TargetMembers{Voters: ids{2}},
+			health: all(ready, 2),
+			want:   "+v2 -1",
+		},
+		"no majority of the new voters": {
+			conf:   newConf([]uint64{1, 2, 3}, []uint64{4}),
+			target: TargetMembers{Voters: ids{2, 3, 4}},
+			health: all(ready, 4),
+			want:   "wait: a quorum of the new voters is reachable (currently 1 of 3)",
+		},
+		"joint with auto-leave": {
+			conf:   &raftpb.ConfState{Voters: []uint64{1}, VotersOutgoing: []uint64{2}, AutoLeave: new(true)},
+			target: TargetMembers{Voters: ids{1}},
+			want:   "wait: the joint configuration ends",
+		},
+		"joint without auto-leave": {
+			conf:   &raftpb.ConfState{Voters: []uint64{1}, VotersOutgoing: []uint64{2}},
+			target: TargetMembers{Voters: ids{1}},
+			want:   "leave",
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			if got := formatStep(nextReconfigStep(c.conf, c.want, 1, c.health)); got != c.next {
-				t.Fatalf("got %s, want %s", got, c.next)
+			if got := formatStep(nextReconfigStep(c.conf, c.target, 1, c.health)); got != c.want {
+				t.Fatalf("got step %q, want %q", got, c.want)
 			}
 		})
 	}
@@ -148,6 +251,7 @@ func TestReconfigurationConverges(t *testing.T) {
 				return slices.Contains(other, r)
 			})
 		}
+
 		before := TargetMembers{Voters: drawIDs("voters", 1)}
 		before.Learners = without(drawIDs("learners", 0), before.Voters)
 		want := TargetMembers{Voters: drawIDs("wanted voters", 1)}
@@ -163,10 +267,12 @@ func TestReconfigurationConverges(t *testing.T) {
 			if n > 20 {
 				slow = nil
 			}
+
 			health := map[storage.ReplicaID]MemberHealth{}
 			for r := storage.ReplicaID(1); r < 10; r++ {
 				health[r] = MemberHealth{Reachable: true, Promotable: !slices.Contains(slow, r)}
 			}
+
 			next := nextReconfigStep(now, want, leader, health)
 			switch {
 			case next.transfer != 0:
@@ -182,12 +288,17 @@ func TestReconfigurationConverges(t *testing.T) {
 				}
 				return
 			}
-			if minCount := min(len(before.Voters), len(want.Voters)); len(now.Voters) < minCount ||
-				len(before.Voters) >= 3 && !sameReplicas(before.Voters, now.Voters) &&
-					!sameReplicas(want.Voters, now.Voters) ||
-				!slices.Contains(slices.Concat(now.Voters, now.VotersOutgoing), uint64(leader)) {
-				t.Fatalf("change from %v to %v: unsafe intermediate configuration %v with leader %d",
-					before, want, now, leader)
+			// Check the intermediate configuration.
+			where := fmt.Sprintf("change from %v to %v, at %v", before, want, now)
+			if minCount := min(len(before.Voters), len(want.Voters)); len(now.Voters) < minCount {
+				t.Fatalf("%s: got %d voters, want at least %d", where, len(now.Voters), minCount)
+			}
+			mixed := !sameReplicas(before.Voters, now.Voters) && !sameReplicas(want.Voters, now.Voters)
+			if len(before.Voters) >= 3 && mixed {
+				t.Fatalf("%s: got voters %v, want either the old or the new voters", where, now.Voters)
+			}
+			if !slices.Contains(slices.Concat(now.Voters, now.VotersOutgoing), uint64(leader)) {
+				t.Fatalf("%s: leader %d is not a voter", where, leader)
 			}
 		}
 	})
@@ -204,7 +315,8 @@ func toConfState(t *rapid.T, w TargetMembers) *raftpb.ConfState {
 	return c
 }
 
-// applyChange applies c with etcd/raft's Changer and leaves a joint configuration that ends automatically.
+// applyChange applies c with etcd/raft's Changer and leaves a joint configuration that ends
+// automatically.
 func applyChange(
 	t *rapid.T, now *raftpb.ConfState, c *raftpb.ConfChangeV2, health map[storage.ReplicaID]MemberHealth,
 ) *raftpb.ConfState {
@@ -213,12 +325,14 @@ func applyChange(
 			t.Fatalf("replica %d was promoted before it caught up", s.GetNodeId())
 		}
 	}
+
 	changer := confchange.Changer{Tracker: tracker.MakeProgressTracker(1, 0), LastIndex: 10}
 	config, progress, err := confchange.Restore(changer, now)
 	if err != nil {
 		t.Fatal(err)
 	}
 	changer.Tracker.Config, changer.Tracker.Progress = config, progress
+
 	if c.LeaveJoint() {
 		config, _, err = changer.LeaveJoint()
 	} else if auto, joint := c.EnterJoint(); joint {
@@ -229,6 +343,7 @@ func applyChange(
 	} else {
 		config, _, err = changer.Simple(c.Changes...)
 	}
+
 	if err != nil {
 		t.Fatalf("invalid change %v for configuration %v: %v", c, now, err)
 	}

@@ -6,33 +6,46 @@ import (
 )
 
 func TestReadIndexReturnsCommitIndexOnEveryMember(t *testing.T) {
-	w := newSimGroup(t, 1, false)
-	want := []ReadState{{ID: 7, Index: w.elect().replica.Status().Commit}}
-	for _, m := range w.members {
+	g := newSimGroup(t, 1, false)
+	leader := g.elect()
+	want := []ReadState{{ID: 7, Index: leader.replica.Status().Commit}}
+
+	for _, m := range g.members {
 		m.replica.ReadIndex(7)
-		if w.processReady(m); len(m.reads) != 0 {
-			t.Fatalf("replica %d: got %v without a quorum", m.id, m.reads)
+		g.processReady(m)
+		if len(m.reads) != 0 {
+			t.Fatalf("replica %d: got reads %v without a quorum, want none", m.id, m.reads)
 		}
-		if w.drain(); !slices.Equal(m.reads, want) || m.confirmed != 0 {
-			t.Errorf("replica %d: reads = %v, confirmed = %d; want %v, 0", m.id, m.reads, m.confirmed, want)
+
+		g.drain()
+		if !slices.Equal(m.reads, want) {
+			t.Errorf("replica %d: got reads %v, want %v", m.id, m.reads, want)
+		}
+		if m.confirmed != 0 {
+			t.Errorf("replica %d: got leadership confirmation %d, want none", m.id, m.confirmed)
 		}
 	}
 }
 
 // After a crash, a single voter's commit index is too low until it commits an entry of its term.
 func TestReadIndexDoesNotRegressAfterSingleVoterRestart(t *testing.T) {
-	w := newSimGroupOfSize(t, 1, 1, false)
-	m := w.elect()
+	g := newSimGroupOfSize(t, 1, 1, false)
+	m := g.elect()
 	committed := m.replica.Status().Commit
-	w.crash(m)
-	w.start(m)
+
+	g.crash(m)
+	g.start(m)
 	m.replica.Campaign()
 	for id := range uint64(100) {
 		m.replica.ReadIndex(id)
-		w.processReady(m)
-		w.sync(m)
+		g.processReady(m)
+		g.sync(m)
 	}
-	if len(m.reads) == 0 || m.reads[0].Index < committed {
-		t.Errorf("reads = %v, want indexes of at least %d", m.reads, committed)
+
+	if len(m.reads) == 0 {
+		t.Fatal("no read completed after the restart")
+	}
+	if got := m.reads[0].Index; got < committed {
+		t.Errorf("got read index %d after the restart, want at least %d", got, committed)
 	}
 }

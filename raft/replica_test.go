@@ -19,16 +19,18 @@ func TestSimLosesNoAcknowledgedWrites(t *testing.T) {
 	for seed := range seeds(150) {
 		for _, compact := range []bool{false, true} {
 			t.Run(fmt.Sprintf("seed=%d,compact=%v", seed, compact), func(t *testing.T) {
-				w := newSimGroup(t, seed, compact)
+				g := newSimGroup(t, seed, compact)
 				for range 6_000 {
-					w.step(true)
+					g.step(true)
 				}
-				w.heal()
-				acked += len(w.acked)
-				downloads += w.downloads
+
+				g.heal()
+				acked += len(g.acked)
+				downloads += g.downloads
 			})
 		}
 	}
+
 	if acked < 10_000 {
 		t.Fatalf("insufficient coverage: only %d values acknowledged", acked)
 	}
@@ -40,29 +42,30 @@ func TestSimLosesNoAcknowledgedWrites(t *testing.T) {
 
 // One entry costs one write per replica. The following commit index update costs none.
 func TestCommitIndexUpdateIsNotSynced(t *testing.T) {
-	w := newSimGroup(t, 1, false)
-	leader := w.elect()
-	w.drain()
+	g := newSimGroup(t, 1, false)
+	leader := g.elect()
+	g.drain()
+
 	leader.replica.Propose([]byte("12345678"))
-	w.processReady(leader)
-	writes := w.drain()
+	g.processReady(leader)
+	writes := g.drain()
+
 	if writes != 3 {
 		t.Fatalf("one proposal cost %d writes on three replicas, want 3", writes)
 	}
 	if got := leader.replica.Status(); got.Applied != got.Last {
-		t.Fatalf("not applied: %+v", got)
+		t.Fatalf("got applied index %d, want %d", got.Applied, got.Last)
 	}
 }
 
 // elect elects and returns the first member.
 func (g *simGroup) elect() *member {
+	g.t.Helper()
 	m := g.members[0]
 	m.replica.Campaign()
 	g.processReady(m)
 	g.drain()
-	if m.replica.Status().Role != Leader {
-		g.t.Fatalf("no leader: %+v", m.replica.Status())
-	}
+	g.requireRole(m, Leader)
 	return m
 }
 
@@ -84,33 +87,41 @@ func (g *simGroup) drain() (writes int) {
 }
 
 func TestCommitRequiresDurableQuorum(t *testing.T) {
-	w := newSimGroup(t, 1, false)
-	leader := w.elect()
+	g := newSimGroup(t, 1, false)
+	leader := g.elect()
+
 	leader.replica.Propose([]byte("12345678"))
-	w.processReady(leader)
-	for len(w.network) > 0 { // Replicate without syncing.
-		w.deliver(false)
+	g.processReady(leader)
+	for len(g.network) > 0 { // Replicate without syncing.
+		g.deliver(false)
 	}
 	if s := leader.replica.Status(); s.Commit >= s.Last {
 		t.Fatalf("entry committed before any replica synced it: %+v", s)
 	}
-	w.sync(w.members[1])
-	w.processReady(w.members[1])
-	w.deliver(false)
+
+	g.sync(g.members[1])
+	g.processReady(g.members[1])
+	g.deliver(false)
 	if s := leader.replica.Status(); s.Commit >= s.Last {
 		t.Fatalf("entry committed after only one of three replicas synced it: %+v", s)
 	}
-	w.sync(leader)
-	w.processReady(leader)
-	if s := leader.replica.Status(); s.Commit != s.Last || s.Applied != s.Last {
-		t.Fatalf("not committed after two of three replicas synced: %+v", s)
+
+	g.sync(leader)
+	g.processReady(leader)
+	status := leader.replica.Status()
+	if status.Commit != status.Last {
+		t.Fatalf("got commit index %d after two of three replicas synced, want %d", status.Commit, status.Last)
+	}
+	if status.Applied != status.Last {
+		t.Fatalf("got applied index %d after two of three replicas synced, want %d", status.Applied, status.Last)
 	}
 }
 
 func TestStepIgnoresLocalAndMisaddressedMessages(t *testing.T) {
-	w := newSimGroup(t, 1, false)
-	r := w.members[0].replica
+	g := newSimGroup(t, 1, false)
+	r := g.members[0].replica
 	before := r.Status()
+
 	for _, m := range []*raftpb.Message{
 		{To: new(uint64(9)), From: new(uint64(2)), Type: raftpb.MsgApp.Enum(), Term: new(uint64(99))},
 		{To: new(uint64(1)), From: new(^uint64(0)), Type: raftpb.MsgStorageAppendResp.Enum(), Term: new(uint64(99))},
@@ -120,13 +131,15 @@ func TestStepIgnoresLocalAndMisaddressedMessages(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	if r.Status() != before {
-		t.Fatalf("status changed to %+v", r.Status())
+		t.Fatalf("got status %+v, want the unchanged %+v", r.Status(), before)
 	}
 }
 
 func TestOpenRejectsInvalidState(t *testing.T) {
 	good := Bootstrap(7, 1, []storage.ReplicaID{1}, nil)
+
 	for name, mutate := range map[string]func(*Config){
 		"no checkpoint":            func(c *Config) { c.Checkpoint = nil },
 		"commit above the log":     func(c *Config) { c.State.Commit = c.State.Last.Index + 1 },
@@ -139,6 +152,7 @@ func TestOpenRejectsInvalidState(t *testing.T) {
 			checkpoint := *good.Checkpoint
 			c := Config{State: good.State, Checkpoint: &checkpoint, Entries: memory.New(), Machine: &recordingMachine{}}
 			mutate(&c)
+
 			if _, err := Open(c); err == nil {
 				t.Fatal("Open succeeded, want an error")
 			}
@@ -147,17 +161,18 @@ func TestOpenRejectsInvalidState(t *testing.T) {
 }
 
 func TestInSync(t *testing.T) {
-	w := newSimGroup(t, 1, false)
-	leader := w.elect()
+	g := newSimGroup(t, 1, false)
+	leader := g.elect()
 	leader.replica.ClassifyMembers()
 	if got := leader.replica.InSync(); len(got) != 3 {
 		t.Fatalf("got ISR %v after the election, want 3 replicas", got)
 	}
-	w.crash(w.members[2])
+
+	g.crash(g.members[2])
 	for range 30 {
 		leader.replica.Tick()
-		w.processReady(leader)
-		w.drain()
+		g.processReady(leader)
+		g.drain()
 	}
 	leader.replica.ClassifyMembers()
 	if got := fmt.Sprint(leader.replica.InSync()); got != "[1 2]" {
@@ -166,11 +181,12 @@ func TestInSync(t *testing.T) {
 	if got := fmt.Sprint(leader.replica.ReadableFollowers()); got != "[2]" {
 		t.Fatalf("got readable followers %v, want [2]", got)
 	}
-	w.start(w.members[2])
+
+	g.start(g.members[2])
 	for range 10 {
 		leader.replica.Tick()
-		w.processReady(leader)
-		w.drain()
+		g.processReady(leader)
+		g.drain()
 	}
 	leader.replica.ClassifyMembers()
 	if got := leader.replica.InSync(); len(got) != 3 {
@@ -181,29 +197,37 @@ func TestInSync(t *testing.T) {
 // The log after the checkpoint needs several reads. The next write would truncate any entries that
 // were not replayed.
 func TestOpenReplaysLongTail(t *testing.T) {
-	d := newDisk(t, Bootstrap(7, 1, []storage.ReplicaID{1}, nil))
+	disk := newDisk(t, Bootstrap(7, 1, []storage.ReplicaID{1}, nil))
 	a := newAppend(Bootstrap(7, 1, []storage.ReplicaID{1}, nil).State, 10)
-	if err := d.Write([]storage.Append{a}); err != nil {
+	if err := disk.Write([]storage.Append{a}); err != nil {
 		t.Fatal(err)
 	}
-	checkpoint, err := d.Checkpoint(1)
+	checkpoint, err := disk.Checkpoint(1)
 	if err != nil {
 		t.Fatal(err)
 	}
-	l := &recordingMachine{}
+
+	machine := &recordingMachine{}
 	r, err := Open(Config{
 		State:      a.State,
 		Checkpoint: checkpoint,
-		Entries:    d,
-		Machine:    l,
+		Entries:    disk,
+		Machine:    machine,
 		Limits:     Limits{MessageBytes: 20},
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
-	if last := BootstrapPosition.Index + 10; r.Status().Last != last || l.last != last || r.state.Last != a.State.Last {
-		t.Fatalf("replayed up to %d (machine %d, state %v), the log ends at %d",
-			r.Status().Last, l.last, r.state.Last, last)
+
+	last := BootstrapPosition.Index + 10
+	if got := r.Status().Last; got != last {
+		t.Errorf("got last index %d, want %d", got, last)
+	}
+	if machine.last != last {
+		t.Errorf("the machine received entries up to %d, want %d", machine.last, last)
+	}
+	if r.state.Last != a.State.Last {
+		t.Errorf("the state ends at %v, want %v", r.state.Last, a.State.Last)
 	}
 }
 
@@ -220,96 +244,102 @@ func newAppend(s storage.State, n int) storage.Append {
 }
 
 func TestConfirmLeadershipRequiresQuorum(t *testing.T) {
-	w := newSimGroup(t, 1, false)
-	leader := w.elect()
+	g := newSimGroup(t, 1, false)
+	leader := g.elect()
+
 	first := leader.replica.ConfirmLeadership()
-	w.processReady(leader)
+	g.processReady(leader)
 	if leader.confirmed != 0 {
 		t.Fatal("leadership confirmed without a quorum")
 	}
-	w.drain()
+
+	g.drain()
 	if leader.confirmed != first {
 		t.Fatalf("confirmed %d, want %d", leader.confirmed, first)
 	}
+
+	// The next request is lost, and another replica is elected.
 	leader.replica.ConfirmLeadership()
-	w.processReady(leader)
-	w.network = nil // drop the request and elect a new leader
-	for _, m := range w.members[1:] {
+	g.processReady(leader)
+	g.network = nil
+	for _, m := range g.members[1:] {
 		m.replica.ForgetLeader()
 	}
-	w.members[1].replica.Campaign()
-	w.processReady(w.members[1])
-	w.drain()
-	if w.members[1].replica.Status().Role != Leader || leader.replica.Status().Role == Leader {
-		t.Fatalf("no new leader: %v", w.states())
+	g.members[1].replica.Campaign()
+	g.processReady(g.members[1])
+	g.drain()
+	g.requireRole(g.members[1], Leader)
+	if leader.replica.Status().Role == Leader {
+		t.Fatalf("the old leader did not step down: %+v", g.states())
 	}
 	if leader.confirmed != first {
-		t.Fatal("a deposed leader was confirmed")
+		t.Fatalf("the deposed leader has confirmation %d, want the earlier %d", leader.confirmed, first)
 	}
 }
 
 // A leader that reads a corrupt entry for a follower returns an error instead of panicking.
 func TestCorruptEntryReturnsError(t *testing.T) {
-	w := newSimGroup(t, 1, false)
-	leader := w.elect()
-	w.crash(w.members[2])
+	g := newSimGroup(t, 1, false)
+	leader := g.elect()
+	g.crash(g.members[2])
 	for range 20 {
 		leader.replica.Propose(make([]byte, 64))
-		w.processReady(leader)
-		w.drain()
+		g.processReady(leader)
+		g.drain()
 	}
+
+	// The restarted follower needs the corrupt entry. Either Ready or Step may report it.
 	leader.disk.CorruptEntry(leader.id, BootstrapPosition.Index+3)
-	w.start(w.members[2])
+	g.start(g.members[2])
 	for range 60 {
 		leader.replica.Tick()
 		fx, err := leader.replica.Ready()
 		if err != nil {
 			return
 		}
+
 		for _, b := range fx.Backlogs {
 			leader.replica.GrantBacklog(b.To, 1<<20)
 		}
 		for _, m := range fx.Messages {
-			to := w.members[m.GetTo()-1]
-			if err := to.replica.Step(m); err != nil {
-				t.Fatal(err)
-			}
-			w.processReady(to)
+			to := g.members[m.GetTo()-1]
+			g.mustStep(to, m)
+			g.processReady(to)
 		}
-		for _, p := range w.network {
+
+		for _, p := range g.network {
 			if m, ok := p.payload.(*raftpb.Message); ok && p.to == leader.id {
 				if leader.replica.Step(m) != nil {
 					return
 				}
 			}
 		}
-		w.network = nil
+		g.network = nil
 	}
 	t.Fatal("corruption was not detected")
 }
 
 // A learner reports a leader only while it receives heartbeats.
 func TestLearnerClearsUnresponsiveLeader(t *testing.T) {
-	w := newSimGroup(t, 1, false)
-	m := w.addMember(Join(7, 9))
-	w.start(m)
+	g := newSimGroup(t, 1, false)
+	m := g.addMember(Join(7, 9))
+	g.start(m)
+
 	heartbeat := func() {
-		err := m.replica.Step(&raftpb.Message{
+		g.mustStep(m, &raftpb.Message{
 			Type: raftpb.MsgHeartbeat.Enum(),
 			From: new(uint64(1)),
 			To:   new(uint64(9)),
 			Term: new(uint64(8)),
 		})
-		if err != nil {
-			t.Fatal(err)
-		}
-		w.processReady(m)
+		g.processReady(m)
 	}
 	tickAndGetLeader := func() storage.ReplicaID {
 		m.replica.Tick()
-		w.processReady(m)
+		g.processReady(m)
 		return m.replica.Status().Leader
 	}
+
 	for i := range 10 * m.replica.limits.ElectionTicks {
 		if i%m.replica.limits.ElectionTicks == 0 {
 			heartbeat()
@@ -318,12 +348,14 @@ func TestLearnerClearsUnresponsiveLeader(t *testing.T) {
 			t.Fatalf("after %d ticks with heartbeats: got leader %d, want 1", i, got)
 		}
 	}
+
 	for range 2*m.replica.limits.ElectionTicks + 2 {
 		tickAndGetLeader()
 	}
 	if got := tickAndGetLeader(); got != 0 {
 		t.Fatalf("got leader %d after two election timeouts, want 0", got)
 	}
+
 	heartbeat()
 	if got := tickAndGetLeader(); got != 1 {
 		t.Fatalf("got leader %d after heartbeats resumed, want 1", got)

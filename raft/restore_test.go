@@ -23,15 +23,13 @@ func (g *simGroup) interceptSnapshot(m *member) *raftpb.Message {
 				msg.Commit = new(uint64(0))
 			}
 		}
+
 		if len(g.network) == 0 {
 			g.tickAll()
 		}
 		g.deliver(false)
 		for _, other := range g.members {
-			for len(other.queue) > 0 {
-				g.sync(other)
-				g.processReady(other)
-			}
+			g.syncAll(other)
 		}
 	}
 	g.t.Fatal("no snapshot was sent")
@@ -61,6 +59,7 @@ func (g *simGroup) downloadUntilLastWrite(m *member) {
 		if last {
 			return
 		}
+
 		if len(g.network) == 0 {
 			g.tickAll()
 		}
@@ -78,59 +77,73 @@ func (g *simGroup) downloadUntilLastWrite(m *member) {
 // A snapshot and its following entries produce two writes in one Ready. After a crash between them,
 // the first write must be consistent on its own.
 func TestRestoreSurvivesCrashBetweenWrites(t *testing.T) {
-	w, leader, lagging := newGroupWithLaggingMember(t, 100)
-	w.downloadUntilLastWrite(lagging)
-	w.network = nil
+	g, leader, lagging := newGroupWithLaggingMember(t, 100)
+	g.downloadUntilLastWrite(lagging)
+	g.network = nil
+
+	// Commit another entry on the other two members.
 	leader.replica.Propose([]byte("12345678"))
-	w.processReady(leader)
-	for range 20 { // Commit on the other two members.
-		w.network = slices.DeleteFunc(w.network, func(p packet) bool { return p.to == lagging.id })
-		w.deliver(false)
-		for _, m := range w.members[:2] {
-			w.sync(m)
-			w.processReady(m)
+	g.processReady(leader)
+	for range 20 {
+		g.network = slices.DeleteFunc(g.network, func(p packet) bool { return p.to == lagging.id })
+		g.deliver(false)
+		for _, m := range g.members[:2] {
+			g.sync(m)
+			g.processReady(m)
 		}
 	}
-	next := w.newAppendAfter(leader, lagging, lagging.replica.download.target.Index)
-	w.sync(lagging) // completes the download
-	if err := lagging.replica.Step(next); err != nil {
-		t.Fatal(err)
-	}
-	w.processReady(lagging)
-	if len(lagging.queue) != 2 || len(lagging.queue[1].Entries) == 0 {
+
+	// The end of the download and that entry arrive in one batch.
+	next := g.newAppendAfter(leader, lagging, lagging.replica.download.target.Index)
+	g.sync(lagging) // completes the download
+	g.mustStep(lagging, next)
+	g.processReady(lagging)
+
+	if len(lagging.queue) != 2 {
 		t.Fatalf("got %d writes, want a snapshot write and an entry write", len(lagging.queue))
+	}
+	if len(lagging.queue[1].Entries) == 0 {
+		t.Fatalf("got second write %+v, want it to have entries", lagging.queue[1])
 	}
 	for i, a := range lagging.queue {
 		if a.State.Commit > a.State.Last.Index {
 			t.Errorf("write %d: commit index %d exceeds last index %d", i, a.State.Commit, a.State.Last.Index)
 		}
 	}
-	w.persistNextWrite(lagging)
-	w.crash(lagging)
-	w.network = nil
-	w.start(lagging)
-	w.waitForCatchUp(leader, lagging)
+
+	g.persistNextWrite(lagging)
+	g.crash(lagging)
+	g.network = nil
+	g.start(lagging)
+	g.waitForCatchUp(leader, lagging)
 }
 
 // A follower receives the commit of a membership change and a much later snapshot in one batch. The
 // resulting checkpoint must not read the replaced log.
 func TestRestoreBatchedWithMembershipChange(t *testing.T) {
-	w := newSimGroup(t, 1, false)
-	leader, lagging := w.elect(), w.members[2]
-	w.commitValues(leader, 8)
+	g := newSimGroup(t, 1, false)
+	leader := g.elect()
+	lagging := g.members[2]
+	g.commitValues(leader, 8)
+
+	// The follower appends a membership change, but does not learn of its commit.
 	change := &raftpb.ConfChangeV2{
 		Changes: []*raftpb.ConfChangeSingle{{Type: raftpb.ConfChangeAddLearnerNode.Enum(), NodeId: new(uint64(4))}},
 	}
-	w.start(w.addMember(Join(7, 4)))
+	g.start(g.addMember(Join(7, 4)))
 	if !leader.replica.ProposeMembers(change) {
 		t.Fatal("proposal dropped")
 	}
-	w.processReady(leader)
+	g.processReady(leader)
 	at := leader.replica.Status().Last
-	w.drainDropping(func(m *raftpb.Message) bool { return m.GetTo() == uint64(lagging.id) && m.GetCommit() >= at })
-	if s := lagging.replica.Status(); s.Last != at || s.Commit >= at {
-		t.Fatalf("got follower status %+v, want an uncommitted change at %d", s, at)
+	g.drainDropping(func(m *raftpb.Message) bool { return m.GetTo() == uint64(lagging.id) && m.GetCommit() >= at })
+	if got := lagging.replica.Status().Last; got != at {
+		t.Fatalf("setup: the follower has last index %d, want %d", got, at)
 	}
+	if got := lagging.replica.Status().Commit; got >= at {
+		t.Fatalf("setup: the follower has commit index %d, want less than %d", got, at)
+	}
+
 	heartbeat := &raftpb.Message{
 		Type:   raftpb.MsgHeartbeat.Enum(),
 		From:   new(uint64(leader.id)),
@@ -138,20 +151,19 @@ func TestRestoreBatchedWithMembershipChange(t *testing.T) {
 		Term:   new(leader.replica.Status().Term),
 		Commit: new(at),
 	}
+
+	// Isolate the follower until it needs a snapshot.
 	old := lagging.replica
-	w.crash(lagging) // isolate it temporarily
+	g.crash(lagging)
 	// Pin the log so that the snapshot includes reclaimable entries.
 	leader.replica.setPin(2, at+40)
-	w.commitValues(leader, 200)
+	g.commitValues(leader, 200)
 	lagging.replica = old
 	leader.replica.ReportUnreachable(lagging.id)
 	leader.replica.log.chunkBytes = DefaultChunkBytes
-	snap := w.interceptSnapshot(lagging)
-	for _, m := range []*raftpb.Message{heartbeat, snap} {
-		if err := lagging.replica.Step(m); err != nil {
-			t.Fatal(err)
-		}
-	}
+	snap := g.interceptSnapshot(lagging)
+
+	g.mustStep(lagging, heartbeat, snap)
 	fx, err := lagging.replica.Ready()
 	if err != nil {
 		t.Fatal(err)
@@ -161,8 +173,9 @@ func TestRestoreBatchedWithMembershipChange(t *testing.T) {
 	if !lagging.replica.Restoring() {
 		t.Fatalf("snapshot is not being restored: %+v", lagging.replica.Status())
 	}
-	w.drain()
-	w.waitForCatchUp(leader, lagging)
+
+	g.drain()
+	g.waitForCatchUp(leader, lagging)
 	if len(lagging.replica.Members().GetLearners()) != 1 {
 		t.Fatalf("got members %v, want one learner", lagging.replica.Members())
 	}
@@ -171,12 +184,14 @@ func TestRestoreBatchedWithMembershipChange(t *testing.T) {
 // The snapshot's entry is on the follower's disk, but its truncation is in flight. The follower
 // must therefore download the snapshot's log.
 func TestSnapshotDownloadedDuringPendingTruncation(t *testing.T) {
-	w := newSimGroup(t, 1, false)
-	leader, m := w.elect(), w.members[1]
-	w.commitValues(leader, 8)
+	g := newSimGroup(t, 1, false)
+	leader := g.elect()
+	m := g.members[1]
+	g.commitValues(leader, 8)
+
 	s := leader.replica.Status()
-	before := w.newAppendAfter(leader, m, s.Last)
-	append := func(term uint64, n int) *raftpb.Message {
+	before := g.newAppendAfter(leader, m, s.Last)
+	appendInTerm := func(term uint64, n int) *raftpb.Message {
 		msg := &raftpb.Message{
 			Type:    raftpb.MsgApp.Enum(),
 			From:    new(uint64(3)),
@@ -186,31 +201,30 @@ func TestSnapshotDownloadedDuringPendingTruncation(t *testing.T) {
 			LogTerm: before.LogTerm,
 			Commit:  new(s.Commit),
 		}
+
 		for i := range uint64(n) {
-			msg.Entries = slices.Concat(msg.Entries, []*raftpb.Entry{
-				{
-					Type:  raftpb.EntryNormal.Enum(),
-					Index: new(s.Last + 1 + i),
-					Term:  new(term),
-					Data:  []byte("12345678"),
-				},
+			msg.Entries = append(msg.Entries, &raftpb.Entry{
+				Type:  raftpb.EntryNormal.Enum(),
+				Index: new(s.Last + 1 + i),
+				Term:  new(term),
+				Data:  []byte("12345678"),
 			})
 		}
 		return msg
 	}
+
 	step := func(msg *raftpb.Message) {
 		t.Helper()
-		if err := m.replica.Step(msg); err != nil {
-			t.Fatal(err)
-		}
-		w.processReady(m)
+		g.mustStep(m, msg)
+		g.processReady(m)
 	}
-	step(append(s.Term+1, 3))
-	for len(m.queue) > 0 {
-		w.sync(m)
-		w.processReady(m)
-	}
-	step(append(s.Term+2, 1)) // the disk stalls
+
+	// Three entries become durable. The disk stalls before a later term replaces them.
+	step(appendInTerm(s.Term+1, 3))
+	g.syncAll(m)
+	step(appendInTerm(s.Term+2, 1))
+
+	// The snapshot ends at the last of the three entries.
 	at := s.Last + 3
 	p := snapshotPayload{start: leader.replica.Start(), machine: (&recordingMachine{index: at}).Snapshot()}
 	step(&raftpb.Message{
@@ -220,7 +234,12 @@ func TestSnapshotDownloadedDuringPendingTruncation(t *testing.T) {
 			Metadata: &raftpb.SnapshotMetadata{ConfState: m.replica.Members(), Index: new(at), Term: new(s.Term + 1)},
 		},
 	})
-	if _, target, ok := m.replica.DownloadProgress(); !ok || target != at {
-		t.Fatalf("download did not start: %+v", m.replica.Status())
+
+	_, target, ok := m.replica.DownloadProgress()
+	if !ok {
+		t.Fatalf("the download did not start: %+v", m.replica.Status())
+	}
+	if target != at {
+		t.Fatalf("got download target %d, want %d", target, at)
 	}
 }

@@ -20,10 +20,10 @@ import (
 //	live TICKS [cut=N]      tick, deliver and sync, optionally isolating N
 func TestScripts(t *testing.T) {
 	datadriven.Walk(t, "testdata/scripts", func(t *testing.T, path string) {
-		d := newReconfigSim(newSimGroup(t, 1, false))
+		g := newReconfigSim(newSimGroup(t, 1, false))
 		datadriven.RunTest(t, path, func(t *testing.T, c *datadriven.TestData) string {
-			d.runCommand(t, c)
-			return d.formatStatus()
+			g.runCommand(t, c)
+			return g.formatStatus()
 		})
 	})
 }
@@ -33,12 +33,14 @@ func (rs *reconfigSim) runCommand(t *testing.T, c *datadriven.TestData) {
 	if err != nil {
 		c.Fatalf(t, "%v", err)
 	}
+
 	if c.Cmd == "live" {
 		cut := 0
 		c.MaybeScanArgs(t, "cut", &cut)
 		rs.runTicks(n, storage.ReplicaID(cut))
 		return
 	}
+
 	m := rs.members[n-1]
 	switch c.Cmd {
 	case "campaign":
@@ -56,12 +58,11 @@ func (rs *reconfigSim) runCommand(t *testing.T, c *datadriven.TestData) {
 }
 
 func (rs *reconfigSim) formatStatus() string {
-	roles := map[Role]string{Follower: "follower", Candidate: "candidate", Leader: "leader", Learner: "learner"}
 	var out []string
 	for _, m := range rs.members {
 		s := m.replica.Status()
-		out = append(out,
-			fmt.Sprintf("%d %s in term %d, last index %d, committed %d", m.id, roles[s.Role], s.Term, s.Last, s.Commit))
+		out = append(out, fmt.Sprintf("%d %s in term %d, last index %d, committed %d",
+			m.id, roleNames[s.Role], s.Term, s.Last, s.Commit))
 	}
 	return strings.Join(out, "\n")
 }

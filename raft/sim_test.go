@@ -36,6 +36,7 @@ func (m *recordingMachine) Apply(index, _ uint64, data []byte) (any, error) {
 	if index != m.index+1 || index > m.last {
 		return nil, fmt.Errorf("apply %d after %d, appended %d", index, m.index, m.last)
 	}
+
 	m.index = index
 	if index%7 == 0 && index > 20 {
 		m.reclaimable = index - 20
@@ -138,7 +139,7 @@ type packet struct {
 // newEmptySimGroup returns a group without members. Every simGroup must be created here, so that
 // seed determines the whole run, including the election timeouts.
 func newEmptySimGroup(t testing.TB, seed int64) *simGroup {
-	w := &simGroup{
+	g := &simGroup{
 		t:                 t,
 		rng:               rand.New(rand.NewSource(seed)),
 		meanDowntimeSteps: 20,
@@ -146,8 +147,9 @@ func newEmptySimGroup(t testing.TB, seed int64) *simGroup {
 		fullLinks:         map[storage.ReplicaID]bool{},
 		pending:           map[storage.ReplicaID]map[uint64]uint64{},
 	}
-	w.seedElectionTimeouts()
-	return w
+
+	g.seedElectionTimeouts()
+	return g
 }
 
 func newSimGroup(t testing.TB, seed int64, compact bool) *simGroup {
@@ -156,16 +158,20 @@ func newSimGroup(t testing.TB, seed int64, compact bool) *simGroup {
 
 // newSimGroupOfSize starts a group of n voters.
 func newSimGroupOfSize(t testing.TB, n int, seed int64, compact bool) *simGroup {
-	w := newEmptySimGroup(t, seed)
-	w.compact, w.meanDowntimeSteps, w.readerPeriod = compact, 20+180*int(seed%2), uint64(seed%3)*8
+	g := newEmptySimGroup(t, seed)
+	g.compact = compact
+	g.meanDowntimeSteps = 20 + 180*int(seed%2)
+	g.readerPeriod = uint64(seed%3) * 8
+
 	ids := make([]storage.ReplicaID, n)
 	for i := range ids {
 		ids[i] = storage.ReplicaID(i + 1)
 	}
+
 	for _, id := range ids {
-		w.start(w.addMember(Bootstrap(7, id, ids, nil)))
+		g.start(g.addMember(Bootstrap(7, id, ids, nil)))
 	}
-	return w
+	return g
 }
 
 // seedElectionTimeouts makes etcd/raft's timeouts deterministic by replacing crypto/rand.Reader.
@@ -205,8 +211,11 @@ func (g *simGroup) write(m *member, a storage.Append) {
 // storedState returns the member's persisted state.
 func (g *simGroup) storedState(m *member) storage.State {
 	all, err := m.disk.Replicas()
-	if err != nil || len(all) != 1 {
-		g.t.Fatalf("replica %d: %v, %v", m.id, all, err)
+	if err != nil {
+		g.t.Fatalf("replica %d: list the stored states: %v", m.id, err)
+	}
+	if len(all) != 1 {
+		g.t.Fatalf("replica %d: got stored states %+v, want exactly one", m.id, all)
 	}
 	return all[0]
 }
@@ -217,6 +226,7 @@ func (g *simGroup) start(m *member) {
 	if err != nil {
 		g.t.Fatalf("replica %d: %v", m.id, err)
 	}
+
 	r, err := Open(Config{
 		State: g.storedState(m), Checkpoint: checkpoint, Entries: m.disk, Machine: m.machine, Compact: g.compact,
 		SyncCommit: g.compact, Limits: g.limits,
@@ -226,6 +236,7 @@ func (g *simGroup) start(m *member) {
 	if err != nil {
 		g.t.Fatalf("open replica %d: %v", m.id, err)
 	}
+
 	m.replica = r
 	g.pending[m.id] = map[uint64]uint64{}
 }
@@ -242,6 +253,7 @@ func (g *simGroup) processReady(m *member) {
 	}
 	m.confirmed = max(m.confirmed, fx.Confirmed)
 	m.reads = append(m.reads, fx.Reads...)
+
 	for _, msg := range fx.Messages {
 		g.send(packet{storage.ReplicaID(msg.GetTo()), msg})
 	}
@@ -249,16 +261,19 @@ func (g *simGroup) processReady(m *member) {
 	for _, p := range fx.ChunkRequests {
 		g.network = append(g.network, packet{p.To, p})
 	}
+
 	m.queue = append(m.queue, fx.Writes...)
 	if m.replica.Status().Role != Leader {
 		clear(g.pending[m.id])
 	}
+
 	for _, a := range fx.Applied {
 		g.checkApplied(m, a)
 		if v, ok := g.pending[m.id][a.Index]; ok && a.Data != nil && binary.BigEndian.Uint64(a.Data) == v {
 			g.acked = append(g.acked, v)
 		}
 	}
+
 	if !m.replica.Restoring() && len(m.machine.applied) > len(m.published) {
 		m.published = m.machine.applied // append-only: Restore allocates a new slice
 	}
@@ -267,6 +282,7 @@ func (g *simGroup) processReady(m *member) {
 			g.t.Fatalf("replica %d applied index %d, but would restart at commit index %d", m.id, applied, stored)
 		}
 	}
+
 	m.idleHeartbeats = m.replica.IdleHeartbeats()
 
 	m.backlogs = fx.Backlogs
@@ -306,6 +322,7 @@ func (g *simGroup) step(faults bool) {
 		}
 		return
 	}
+
 	switch p := g.rng.Intn(1000); {
 	case p < 50:
 		g.tick(m)
@@ -334,6 +351,7 @@ func (g *simGroup) deliver(faults bool) {
 	if len(g.network) == 0 {
 		return
 	}
+
 	i := 0
 	if faults && g.rng.Intn(4) == 0 {
 		i = g.rng.Intn(len(g.network))
@@ -343,14 +361,17 @@ func (g *simGroup) deliver(faults bool) {
 	if faults && g.rng.Intn(40) == 0 {
 		g.network = append(g.network, p) // duplicate
 	}
+
 	if g.crossesPartition(p) {
 		return
 	}
 	to := g.members[p.to-1]
-	if _, isChunkRequest := p.payload.(*ChunkRequest); to.replica == nil || isChunkRequest && g.dropChunkRequests ||
-		faults && g.rng.Intn(30) == 0 {
+	_, isChunkRequest := p.payload.(*ChunkRequest)
+	undeliverable := to.replica == nil || isChunkRequest && g.dropChunkRequests
+	if undeliverable || faults && g.rng.Intn(30) == 0 {
 		return
 	}
+
 	if err := g.receivePacket(to, p.payload); err != nil {
 		g.t.Fatalf("replica %d: %v", to.id, err)
 	}
@@ -383,6 +404,7 @@ func (g *simGroup) receivePacket(to *member, payload any) error {
 		for _, e := range m.Entries {
 			received.Entries = append(received.Entries, proto.CloneOf(e))
 		}
+
 		return to.replica.ReceiveChunk(&received)
 	case *ChunkRequest:
 		request := *m
@@ -390,6 +412,7 @@ func (g *simGroup) receivePacket(to *member, payload any) error {
 		if position := to.source.HandleRequest(&request); position != nil {
 			g.send(packet{position.To, position})
 		}
+
 		for to.source.HasPending() {
 			c, _, err := to.source.Next(to.disk)
 			if err != nil {
@@ -419,9 +442,39 @@ func (g *simGroup) sync(m *member) {
 	if m.durable == 0 {
 		g.persistNextWrite(m)
 	}
+
 	m.queue, m.durable = m.queue[1:], m.durable-1
 	if err := m.replica.Written(); err != nil {
 		g.t.Fatalf("replica %d: %v", m.id, err)
+	}
+}
+
+// syncAll completes m's writes, including those that result from the completions.
+func (g *simGroup) syncAll(m *member) {
+	for len(m.queue) > 0 {
+		g.sync(m)
+		g.processReady(m)
+	}
+}
+
+// mustStep delivers the messages to m as one batch, without calling Ready.
+func (g *simGroup) mustStep(m *member, messages ...*raftpb.Message) {
+	g.t.Helper()
+	for _, msg := range messages {
+		if err := m.replica.Step(msg); err != nil {
+			g.t.Fatalf("replica %d: step %v: %v", m.id, msg.GetType(), err)
+		}
+	}
+}
+
+var roleNames = map[Role]string{Follower: "follower", Candidate: "candidate", Leader: "leader", Learner: "learner"}
+
+// requireRole ends the test unless m has the role.
+func (g *simGroup) requireRole(m *member, want Role) {
+	g.t.Helper()
+	if got := m.replica.Status().Role; got != want {
+		g.t.Fatalf("replica %d is a %s, want a %s; all replicas: %+v", m.id, roleNames[got], roleNames[want],
+			g.states())
 	}
 }
 
@@ -429,11 +482,13 @@ func (g *simGroup) propose(m *member) {
 	if m.replica.Status().Role != Leader {
 		return
 	}
+
 	var data [][]byte
 	for range 1 + g.rng.Intn(3) {
 		g.next++
 		data = append(data, binary.BigEndian.AppendUint64(nil, g.next))
 	}
+
 	first, ok := m.replica.Propose(data...)
 	if !ok {
 		return
@@ -488,12 +543,14 @@ func (g *simGroup) checkLogs() {
 	if from == last {
 		return
 	}
+
 	var first string
 	for _, m := range g.members {
 		entries, err := m.disk.Entries(m.id, from+1, last+1, 1<<40)
 		if err != nil {
 			g.t.Fatalf("replica %d: %v", m.id, err)
 		}
+
 		var log string
 		for _, e := range entries {
 			log += fmt.Sprintf("%d/%d %v %x\n", e.GetIndex(), e.GetTerm(), e.GetType(), e.Data)
@@ -511,17 +568,19 @@ func (g *simGroup) checkLogs() {
 func (g *simGroup) checkAcked() {
 	for _, m := range g.members {
 		if fmt.Sprint(m.machine.applied) != fmt.Sprint(g.members[0].machine.applied) {
-			g.t.Fatalf("replicas 1 and %d applied different values", m.id)
+			g.t.Fatalf("replica %d applied %v, want the first member's %v",
+				m.id, m.machine.applied, g.members[0].machine.applied)
 		}
 	}
 	g.checkLogs()
+
 	have := map[uint64]int{}
 	for _, v := range g.members[0].machine.applied {
 		have[v]++
 	}
 	for _, v := range g.acked {
 		if have[v] != 1 {
-			g.t.Fatalf("acknowledged value %d was applied %d times", v, have[v])
+			g.t.Fatalf("acknowledged value %d was applied %d times, want 1", v, have[v])
 		}
 	}
 }

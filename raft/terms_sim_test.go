@@ -22,19 +22,21 @@ func TestSimCommitHintsPreserveSafety(t *testing.T) {
 	misleading := 0
 	for seed := range seeds(600) {
 		t.Run(fmt.Sprintf("seed=%d", seed), func(t *testing.T) {
-			w := newTermSim(t, seed)
+			sim := newTermSim(t, seed)
 			for range 12 {
-				w.runTerm()
-				w.sendHintToAll()
+				sim.runTerm()
+				sim.sendHintToAll()
 			}
-			w.stalled = nil
-			w.heal()
-			misleading += w.misleading
+
+			sim.stalled = nil
+			sim.heal()
+			misleading += sim.misleading
 		})
 	}
+
 	t.Logf("%d hints matched the durable log during a pending truncation", misleading)
 	if misleading < 10 {
-		t.Fatal("insufficient coverage: too few hints during pending truncations")
+		t.Fatalf("insufficient coverage: %d hints during pending truncations, want at least 10", misleading)
 	}
 }
 
@@ -45,13 +47,15 @@ type termSim struct {
 }
 
 func newTermSim(t *testing.T, seed int64) *termSim {
-	w := &termSim{scriptedGroup: newScriptedGroup(t)}
-	w.rng, w.meanDowntimeSteps, w.limits = rand.New(rand.NewSource(seed)), 1, Limits{MessageBytes: 1}
-	w.seedElectionTimeouts()
-	for _, m := range w.members {
-		w.start(m)
+	sim := &termSim{scriptedGroup: newScriptedGroup(t)}
+	sim.rng = rand.New(rand.NewSource(seed))
+	sim.meanDowntimeSteps = 1
+	sim.limits = Limits{MessageBytes: 1}
+	sim.seedElectionTimeouts()
+	for _, m := range sim.members {
+		sim.start(m)
 	}
-	return w
+	return sim
 }
 
 // randomPeer returns a random member other than m.
@@ -75,18 +79,22 @@ func (s *termSim) runTerm() {
 	m := s.members[s.rng.Intn(len(s.members))]
 	delete(s.stalled, m.id) // campaigning requires a write
 	s.run(onlyBetween())
+
 	recipients := s.unstalledMembers()
 	if !s.tryElect(m.id, recipients...) {
 		return
 	}
+
 	if s.rng.Intn(3) > 0 {
 		one := s.randomPeer(m)
 		s.stalled[one.id] = s.stalled[one.id] || len(recipients) > 3 && s.rng.Intn(2) == 0
 		recipients = []uint64{uint64(m.id), uint64(one.id)}
 	}
+
 	s.simGroup.propose(m)
 	s.processReady(m)
 	s.tickMembers(4, onlyBetween(recipients...), m.id)
+
 	if s.rng.Intn(2) == 0 {
 		s.crash(m)
 		s.start(m)
@@ -113,13 +121,16 @@ func (s *termSim) sendHint(m *member, index uint64) {
 	if _, err := fmt.Sscanf(s.applied[index], "term %d", &term); err != nil {
 		s.t.Fatal(err)
 	}
-	if onDisk, err := m.replica.log.Term(index); err == nil && onDisk == term &&
-		slices.ContainsFunc(m.queue, func(a storage.Append) bool {
-			return len(a.Entries) > 0 && a.Entries[0].GetIndex() <= index
-		}) {
+
+	onDisk, err := m.replica.log.Term(index)
+	awaitsTruncation := slices.ContainsFunc(m.queue, func(a storage.Append) bool {
+		return len(a.Entries) > 0 && a.Entries[0].GetIndex() <= index
+	})
+	if err == nil && onDisk == term && awaitsTruncation {
 		s.misleading++
 	}
-	err := m.replica.Step(&raftpb.Message{
+
+	s.mustStep(m, &raftpb.Message{
 		Type:    raftpb.MsgPreVoteResp.Enum(),
 		From:    new(uint64(s.randomPeer(m).id)),
 		To:      new(uint64(m.id)),
@@ -128,8 +139,5 @@ func (s *termSim) sendHint(m *member, index uint64) {
 		Commit:  new(index),
 		LogTerm: new(term),
 	})
-	if err != nil {
-		s.t.Fatalf("replica %d: %v", m.id, err)
-	}
 	s.processReady(m)
 }

@@ -21,14 +21,19 @@ func TestVotesDoNotCountAfterCandidateRestart(t *testing.T) {
 		Term:  new(base.Term),
 		Index: new(base.Last),
 	}
+
+	// An entry is committed while replica 2's disk is stalled.
 	s.stalled[2] = true
 	s.propose(1, 'a', 8)
 	s.run(onlyBetween(1, 2, 3, 4))
-	if got := s.memberByID(1).replica.Status(); got.Commit != base.Last+1 ||
-		s.memberByID(2).replica.Status().Last != base.Last+1 {
-		t.Fatalf("%+v", s.states())
+	if got := s.memberByID(1).replica.Status().Commit; got != base.Last+1 {
+		t.Fatalf("setup: the leader has commit index %d, want %d", got, base.Last+1)
+	}
+	if got := s.memberByID(2).replica.Status().Last; got != base.Last+1 {
+		t.Fatalf("setup: replica 2 has last index %d, want %d", got, base.Last+1)
 	}
 
+	// Replica 2 campaigns. Hold the votes that it receives.
 	for _, m := range s.members[1:] {
 		m.replica.ForgetLeader()
 	}
@@ -42,16 +47,17 @@ func TestVotesDoNotCountAfterCandidateRestart(t *testing.T) {
 		}
 		return m.GetFrom() != 1 && m.GetTo() != 1
 	})
+
+	// It restarts without the entry, campaigns again, and receives the old votes.
 	s.crash(s.memberByID(2))
 	s.network, s.stalled[2] = nil, false
 	s.open(s.memberByID(2))
 	for _, m := range append([]*raftpb.Message{timeoutNow}, votes...) {
-		if err := s.memberByID(2).replica.Step(m); err != nil {
-			t.Fatal(err)
-		}
+		s.mustStep(s.memberByID(2), m)
 		s.processReady(s.memberByID(2))
 		s.run(func(*raftpb.Message) bool { return false })
 	}
+
 	if got := s.memberByID(2).replica.Status(); got.Role == Leader {
 		t.Fatalf("elected without the entry at %d, which is committed: %+v", base.Last+1, got)
 	}
@@ -76,6 +82,8 @@ func runLostElection(t *testing.T, then func(*Replica)) {
 	s.memberByID(1).replica.Campaign()
 	s.processReady(s.memberByID(1))
 	s.run(onlyBetween(1, 2, 3, 4, 5))
+
+	// Replica 2 becomes a candidate, but cannot persist its own vote.
 	for _, m := range s.members[1:] {
 		m.replica.ForgetLeader()
 	}
@@ -83,23 +91,22 @@ func runLostElection(t *testing.T, then func(*Replica)) {
 	s.memberByID(2).replica.Campaign()
 	s.processReady(s.memberByID(2))
 	s.run(func(m *raftpb.Message) bool { return m.GetFrom() != 1 && m.GetTo() != 1 })
-	status := s.memberByID(2).replica.Status()
-	if status.Role != Candidate {
-		t.Fatalf("got status %+v, want a candidate", status)
-	}
+	s.requireRole(s.memberByID(2), Candidate)
+
+	// Replica 3 wins the same term.
 	heartbeat := &raftpb.Message{
 		Type:   raftpb.MsgHeartbeat.Enum(),
 		From:   new(uint64(3)),
 		To:     new(uint64(2)),
-		Term:   new(status.Term),
+		Term:   new(s.memberByID(2).replica.Status().Term),
 		Commit: new(uint64(0)),
 	}
-	if err := s.memberByID(2).replica.Step(heartbeat); err != nil {
-		t.Fatal(err)
-	}
+	s.mustStep(s.memberByID(2), heartbeat)
 	s.processReady(s.memberByID(2))
 	then(s.memberByID(2).replica)
 	s.processReady(s.memberByID(2))
+
+	// The sync completes, which would release the vote requests.
 	s.stalled[2] = false
 	s.processReady(s.memberByID(2))
 	s.run(func(m *raftpb.Message) bool {
