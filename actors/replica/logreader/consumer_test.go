@@ -34,31 +34,38 @@ func TestConsumersReceiveEmptyBatchOnlyAtLogEnd(t *testing.T) {
 		bucket.Put(t.Context(), ref.Key, object)
 		remote.src.Remote.Manifest = append(remote.src.Remote.Manifest, ref)
 	}
+
+	// Load the cache, so that the reads below are not pending.
 	for offset := range int64(9) {
 		remote.ReadBlocking(offset, Limits{MaxBytes: 1, MinOne: true, Upto: 9})
 	}
 
 	for _, c := range []struct {
+		name     string
 		log      *Log
 		offset   int64
 		maxBytes int
 		want     string // offset ranges and record counts
 	}{
-		{local, 0, 1000, "[0,1):1 [6,7):1 "},
-		{local, 1, 1, "[6,7):1 "},
-		{local, 7, 1, "[7,9):0 "},
-		{remote, 1, 1, "[6,7):1 "},
-		{remote, 7, 1000, "[7,9):0 "},
+		{name: "local, whole log", log: local, offset: 0, maxBytes: 1000, want: "[0,1):1 [6,7):1 "},
+		{name: "local, inner gap", log: local, offset: 1, maxBytes: 1, want: "[6,7):1 "},
+		{name: "local, final gap", log: local, offset: 7, maxBytes: 1, want: "[7,9):0 "},
+		{name: "remote, inner gap", log: remote, offset: 1, maxBytes: 1, want: "[6,7):1 "},
+		{name: "remote, final gap", log: remote, offset: 7, maxBytes: 1000, want: "[7,9):0 "},
 	} {
 		for _, committed := range []bool{false, true} {
 			limits := Limits{MaxBytes: c.maxBytes, MinOne: true, Upto: 9}
 			chunks, _, err := c.log.ReadForConsumer(c.offset, limits, committed)
+			if err != nil {
+				t.Errorf("%s, read committed %t: %v", c.name, committed, err)
+			}
+
 			got := ""
 			ForEachBatch(chunks, func(b batch.Batch) {
 				got += fmt.Sprintf("[%d,%d):%d ", b.BaseOffset(), b.NextOffset(), b.Count())
 			})
-			if got != c.want || err != nil {
-				t.Errorf("offset %d, remote %t: got %q, %v; want %q", c.offset, c.log == remote, got, err, c.want)
+			if got != c.want {
+				t.Errorf("%s, read committed %t: got batches %q, want %q", c.name, committed, got, c.want)
 			}
 		}
 	}

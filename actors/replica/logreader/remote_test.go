@@ -29,6 +29,7 @@ func newRemoteLog(t *testing.T, timestamps ...int64) (*Log, *objstore.Memory) {
 		bucket.Put(t.Context(), r.Key, object)
 		return r
 	}
+
 	var m remotelog.Manifest
 	for start := int64(0); start < end; start += 2 {
 		w := remotelog.NewBuilder(start, nil)
@@ -41,6 +42,7 @@ func newRemoteLog(t *testing.T, timestamps ...int64) (*Log, *objstore.Memory) {
 		m = append(m, put(w.Finish(0, []remotelog.Aborted{{ProducerID: start, First: start + 1, Last: end}})))
 	}
 	m, _ = m.WithPage(put(remotelog.EncodePage(m[:len(m)-1])))
+
 	return &Log{HighWatermark: end, LastStable: end, src: Source{
 		Replica: 1, First: 1, MaxTimestamp: 1000, Epochs: []partition.Epoch{{Epoch: 3}},
 		Remote: partition.RemoteState{Manifest: m, LocalStart: end},
@@ -57,44 +59,88 @@ func newRemoteLog(t *testing.T, timestamps ...int64) (*Log, *objstore.Memory) {
 func TestRemoteReadReturnsBatchesAndAborts(t *testing.T) {
 	l, _ := newRemoteLog(t, 1, 2, 3, 4, 5, 6)
 	limits := Limits{MaxBytes: 2, MinOne: true, Upto: 6}
+
 	if _, err := l.Read(0, limits); !IsPending(err) {
 		t.Fatalf("first read returned %v, want a pending error", err)
 	}
+
 	for offset := range int64(6) {
 		l.ReadBlocking(offset, limits)
 		chunks, aborted, err := l.ReadCommitted(offset, limits)
-		if err != nil || len(chunks) != 1 || len(aborted) != int(offset%2) {
-			t.Fatalf("offset %d: %d chunks, aborted %v, error %v", offset, len(chunks), aborted, err)
+		if err != nil {
+			t.Fatalf("offset %d: %v", offset, err)
 		}
-		if b := batch.Batch(chunks[0]); b.BaseOffset() != offset || b.LeaderEpoch() != 3 || !b.HasValidCRC() {
-			t.Errorf("offset %d: got offset %d in epoch %d", offset, b.BaseOffset(), b.LeaderEpoch())
+		if len(chunks) != 1 {
+			t.Fatalf("offset %d: got %d chunks, want 1", offset, len(chunks))
+		}
+		if want := int(offset % 2); len(aborted) != want {
+			t.Fatalf("offset %d: got aborted transactions %v, want %d", offset, aborted, want)
+		}
+
+		b := batch.Batch(chunks[0])
+		if b.BaseOffset() != offset {
+			t.Errorf("got base offset %d, want %d", b.BaseOffset(), offset)
+		}
+		if b.LeaderEpoch() != 3 {
+			t.Errorf("offset %d: got leader epoch %d, want this log's epoch 3", offset, b.LeaderEpoch())
+		}
+		if !b.HasValidCRC() {
+			t.Errorf("offset %d: the batch has an invalid CRC", offset)
 		}
 	}
 }
 
 func TestRemoteTimestampLookups(t *testing.T) {
 	l, _ := newRemoteLog(t, 1000, 10, 50, 20, 70, 30, 70, 40)
-	for _, c := range []struct{ start, ms, first, largest int64 }{
-		{0, 60, 0, 0}, {1, 5, 1, 4}, {1, 20, 2, 4}, {3, 21, 4, 4}, {5, 35, 6, 6}, {7, 0, 7, 7},
-	} {
-		l.LogStart = c.start
-		first, found, err := l.OffsetForTime(c.ms, nil)
-		largest, _, maxErr := l.MaxTimestamp(nil)
-		if !found || err != nil || maxErr != nil || first.Offset != c.first || largest.Offset != c.largest {
-			t.Errorf("%+v: OffsetForTime = %v, %v; MaxTimestamp = %v, %v", c, first, err, largest, maxErr)
+	tests := []struct {
+		name                string
+		logStart, timestamp int64
+		wantFirst, wantMax  int64 // offsets
+	}{
+		{name: "whole log", logStart: 0, timestamp: 60, wantFirst: 0, wantMax: 0},
+		{name: "largest timestamp deleted", logStart: 1, timestamp: 5, wantFirst: 1, wantMax: 4},
+		{name: "match in the next segment", logStart: 1, timestamp: 20, wantFirst: 2, wantMax: 4},
+		{name: "earlier match deleted", logStart: 3, timestamp: 21, wantFirst: 4, wantMax: 4},
+		{name: "first of two maxima deleted", logStart: 5, timestamp: 35, wantFirst: 6, wantMax: 6},
+		{name: "last record", logStart: 7, timestamp: 0, wantFirst: 7, wantMax: 7},
+	}
+
+	for _, test := range tests {
+		l.LogStart = test.logStart
+
+		first, found, err := l.OffsetForTime(test.timestamp, nil)
+		if err != nil {
+			t.Errorf("%s: OffsetForTime: %v", test.name, err)
+		}
+		if !found {
+			t.Errorf("%s: OffsetForTime found no record, want offset %d", test.name, test.wantFirst)
+		}
+		if first.Offset != test.wantFirst {
+			t.Errorf("%s: OffsetForTime = %d, want %d", test.name, first.Offset, test.wantFirst)
+		}
+
+		largest, _, err := l.MaxTimestamp(nil)
+		if err != nil {
+			t.Errorf("%s: MaxTimestamp: %v", test.name, err)
+		}
+		if largest.Offset != test.wantMax {
+			t.Errorf("%s: MaxTimestamp is at offset %d, want %d", test.name, largest.Offset, test.wantMax)
 		}
 	}
 }
 
 func TestRemoteFailuresAreRetriable(t *testing.T) {
-	for _, key := range []string{"0.0", "0.1"} {
+	const segmentKey, pageKey = "0.0", "0.1"
+	for _, key := range []string{segmentKey, pageKey} {
 		l, bucket := newRemoteLog(t, 1, 2, 3, 4)
 		bucket.Delete(t.Context(), key)
+
 		_, readErr := l.ReadBlocking(0, Limits{MaxBytes: 1 << 20, Upto: 4})
 		_, _, searchErr := l.OffsetForTime(0, nil)
-		for _, err := range []error{readErr, searchErr} {
+
+		for operation, err := range map[string]error{"ReadBlocking": readErr, "OffsetForTime": searchErr} {
 			if protocol.Code(err) != kerr.KafkaStorageError.Code {
-				t.Errorf("without object %s: error = %v, want KAFKA_STORAGE_ERROR", key, err)
+				t.Errorf("%s without object %s: got %v, want KAFKA_STORAGE_ERROR", operation, key, err)
 			}
 		}
 	}
@@ -109,6 +155,7 @@ func TestRemoteReadPrefetchesSmallSegmentsConcurrently(t *testing.T) {
 		Go:     func(load func()) bool { loads = append(loads, load); return true },
 		Limits: func() remotecache.Limits { return remotecache.Limits{Loads: 10, BytesPerSecond: math.MaxInt64} },
 	})
+
 	roundTrips := 0
 	for offset := int64(0); offset < l.HighWatermark; {
 		_, err := l.Read(offset, Limits{MaxBytes: 1 << 20, Upto: l.HighWatermark})
@@ -116,8 +163,14 @@ func TestRemoteReadPrefetchesSmallSegmentsConcurrently(t *testing.T) {
 			offset += 2
 			continue
 		}
-		if roundTrips++; !IsPending(err) || roundTrips > segments/2 {
-			t.Fatalf("offset %d after %d round trips: %v", offset, roundTrips, err)
+		if !IsPending(err) {
+			t.Fatalf("offset %d: got error %v, want a pending error", offset, err)
+		}
+
+		// One round trip completes all loads that have started.
+		roundTrips++
+		if roundTrips > segments/2 {
+			t.Fatalf("got %d round trips by offset %d, want at most %d", roundTrips, offset, segments/2)
 		}
 		for _, load := range loads {
 			load()
@@ -142,6 +195,7 @@ func TestSmallFetchesDownloadEachBlockOnce(t *testing.T) {
 		Go:     func(load func()) bool { loads = append(loads, load); return true },
 		Limits: func() remotecache.Limits { return remotecache.Limits{Loads: 10, BytesPerSecond: math.MaxInt64} },
 	})
+
 	for i := range logs {
 		var m remotelog.Manifest
 		for range segments {
@@ -160,6 +214,7 @@ func TestSmallFetchesDownloadEachBlockOnce(t *testing.T) {
 			Replica: 1, Remote: partition.RemoteState{Manifest: m, LocalStart: m.End()}, Cache: cache,
 		}}
 	}
+
 	const objectParts = 2 * partitions * segments // indexes and blocks
 	offsets, requests := make([]int64, partitions), 0
 	for round := 0; slices.Min(offsets) < segments*batches; round++ {
@@ -170,8 +225,15 @@ func TestSmallFetchesDownloadEachBlockOnce(t *testing.T) {
 		for _, load := range loads {
 			load()
 		}
-		if requests, loads = requests+len(loads), nil; requests > objectParts || round > 1000 {
-			t.Fatalf("%d requests for %d indexes and blocks after %d rounds", requests, objectParts, round)
+		requests += len(loads)
+		loads = nil
+
+		if requests > objectParts {
+			t.Fatalf("got %d requests after %d rounds, want at most %d (one for each index and block)",
+				requests, round, objectParts)
+		}
+		if round > 1000 {
+			t.Fatalf("got offsets %v after %d rounds, want all at %d", offsets, round, segments*batches)
 		}
 	}
 }

@@ -10,11 +10,16 @@ import (
 
 func TestTailIsBounded(t *testing.T) {
 	tail := Tail{Limit: func() int { return 10 }}
+
 	for n := range int64(3) {
 		tail.push(chunk{index: uint64(n), base: n, next: n + 1, data: make([]byte, 8)})
 	}
-	if len(tail.chunks) != 1 || tail.Bytes() != 8 {
+
+	if len(tail.chunks) != 1 {
 		t.Errorf("got %d cached chunks, want 1", len(tail.chunks))
+	}
+	if got := tail.Bytes(); got != 8 {
+		t.Errorf("got %d cached bytes, want 8", got)
 	}
 }
 
@@ -30,6 +35,7 @@ func TestTailFreesEvictedChunks(t *testing.T) {
 		if n%7 != 0 {
 			continue
 		}
+
 		runtime.GC()
 		live := 0
 		for _, p := range all {
@@ -37,8 +43,8 @@ func TestTailFreesEvictedChunks(t *testing.T) {
 				live++
 			}
 		}
-		if live*size > limit+limit/evictedSlackDivisor+size {
-			t.Fatalf("%d bytes are in memory, the limit is %d", live*size, limit)
+		if maxBytes := limit + limit/evictedSlackDivisor + size; live*size > maxBytes {
+			t.Fatalf("%d bytes are in memory, want at most %d", live*size, maxBytes)
 		}
 	}
 	runtime.KeepAlive(&tail)
@@ -52,25 +58,32 @@ func TestAnchorsAreBounded(t *testing.T) {
 			tail.push(chunk{index: uint64(n), base: n, next: n + 1, data: data})
 		}
 	}
-	push(0, 10_000)
-	if n := len(tail.anchors); n > maxAnchors || n < maxAnchors/2 || cap(tail.anchors) > 2*maxAnchors {
-		t.Errorf("index size out of bounds: %d anchors, capacity %d", n, cap(tail.anchors))
-	}
-	for i, a := range tail.anchors[1:] {
-		if gap := a.offset - tail.anchors[i].offset; gap < 1 || gap > 10_000/(maxAnchors/2) {
-			t.Fatalf("invalid anchor spacing between offsets %d and %d", tail.anchors[i].offset, a.offset)
+
+	checkSize := func(when string, minLen, maxLen, maxCap int) {
+		t.Helper()
+		if got := len(tail.anchors); got < minLen || got > maxLen {
+			t.Errorf("%s: got %d anchors, want %d to %d", when, got, minLen, maxLen)
+		}
+		if got := cap(tail.anchors); got > maxCap {
+			t.Errorf("%s: got capacity for %d anchors, want at most %d", when, got, maxCap)
 		}
 	}
-	tail.Trim(10_000)
-	if len(tail.anchors) != 1 || cap(tail.anchors) > 16 {
-		t.Errorf("empty log has %d anchors with capacity %d, want 1 and at most 16",
-			len(tail.anchors), cap(tail.anchors))
+
+	push(0, 10_000)
+	checkSize("long log", maxAnchors/2, maxAnchors, 2*maxAnchors)
+	const maxGap = 10_000 / (maxAnchors / 2)
+	for i, a := range tail.anchors[1:] {
+		if gap := a.offset - tail.anchors[i].offset; gap < 1 || gap > maxGap {
+			t.Fatalf("got a gap of %d before the anchor at offset %d, want 1 to %d", gap, a.offset, maxGap)
+		}
 	}
+
+	tail.Trim(10_000)
+	checkSize("empty log", 1, 1, 16)
+
 	for n := int64(10_000); n < 20_000; n++ {
 		push(n, n+1)
 		tail.Trim(n - 20)
 	}
-	if len(tail.anchors) > 30 || cap(tail.anchors) > 128 {
-		t.Errorf("got %d anchors with capacity %d, want at most 30 and 128", len(tail.anchors), cap(tail.anchors))
-	}
+	checkSize("continuously trimmed log", 0, 30, 128)
 }

@@ -26,6 +26,7 @@ func newStoredLog(t *testing.T, last uint64) (*Log, *memory.Store) {
 		}
 		a.Entries = append(a.Entries, e)
 	}
+
 	store := memory.New()
 	if err := store.Write([]storage.Append{a}); err != nil {
 		t.Fatal(err)
@@ -40,6 +41,7 @@ func TestReadFailsOnlyInCorruptRange(t *testing.T) {
 		l, store := newStoredLog(t, last)
 		for to := from; to <= last; to++ {
 			store.CorruptEntry(1, to)
+
 			for offset := range l.HighWatermark {
 				chunks, err := l.Read(offset, Limits{MaxBytes: 1 << 20, Upto: l.HighWatermark})
 				next := offset
@@ -49,9 +51,16 @@ func TestReadFailsOnlyInCorruptRange(t *testing.T) {
 					}
 					next++
 				})
+
 				index := uint64(2*offset + 1)
-				if corrupt := from <= index && index <= to; corrupt != (err != nil) || corrupt != (next == offset) {
-					t.Fatalf("entries %d to %d are corrupt: got offsets [%d, %d), %v", from, to, offset, next, err)
+				corrupt := from <= index && index <= to
+				if failed := err != nil; failed != corrupt {
+					t.Fatalf("entries %d to %d are corrupt: offset %d: got error %v, want an error: %t",
+						from, to, offset, err, corrupt)
+				}
+				if empty := next == offset; empty != corrupt {
+					t.Fatalf("entries %d to %d are corrupt: got offsets [%d, %d), want none: %t",
+						from, to, offset, next, corrupt)
 				}
 			}
 		}
