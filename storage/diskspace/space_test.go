@@ -5,6 +5,7 @@ import "testing"
 func TestNextLevel(t *testing.T) {
 	const gib = 1 << 30
 	defaults := Watermarks{FreeBytes: 2 * gib, FreePercent: 5}
+
 	for _, c := range []struct {
 		name        string
 		marks       Watermarks
@@ -12,24 +13,69 @@ func TestNextLevel(t *testing.T) {
 		free, total int64
 		want        Level
 	}{
-		{"an empty disk", defaults, OK, 90 * gib, 100 * gib, OK},
-		{"percentage watermark exceeds byte watermark", defaults, OK, 5*gib - 1, 100 * gib, Low},
-		{"just enough", defaults, OK, 5 * gib, 100 * gib, OK},
-		{"byte watermark exceeds percentage watermark", defaults, OK, 2*gib - 1, 10 * gib, Low},
-		{"Full below half the watermark", defaults, OK, gib - 1, 10 * gib, Full},
-		{"pending writes exceed free space", defaults, OK, -gib, 10 * gib, Full},
-		{"stays Low at the watermark", defaults, Low, 2 * gib, 10 * gib, Low},
-		{"leaves Low 25 percent above the watermark", defaults, Low, 2*gib + gib/2, 10 * gib, OK},
-		{"stays Full at half the watermark", defaults, Full, gib, 10 * gib, Full},
-		{"full becomes low", defaults, Full, gib + gib/4, 10 * gib, Low},
-		{"full becomes OK", defaults, Full, 3 * gib, 10 * gib, OK},
-		{"unknown size", defaults, Low, 0, 0, OK},
-		{"watermarks disabled", Watermarks{}, Full, 0, 10 * gib, OK},
-		{"bytes alone", Watermarks{FreeBytes: gib}, OK, gib - 1, 1000 * gib, Low},
-		{"percent alone", Watermarks{FreePercent: 10}, OK, 9, 100, Low},
+		{
+			name:  "an empty disk",
+			marks: defaults, before: OK, free: 90 * gib, total: 100 * gib, want: OK,
+		},
+		{
+			name:  "percentage watermark exceeds byte watermark",
+			marks: defaults, before: OK, free: 5*gib - 1, total: 100 * gib, want: Low,
+		},
+		{
+			name:  "just enough",
+			marks: defaults, before: OK, free: 5 * gib, total: 100 * gib, want: OK,
+		},
+		{
+			name:  "byte watermark exceeds percentage watermark",
+			marks: defaults, before: OK, free: 2*gib - 1, total: 10 * gib, want: Low,
+		},
+		{
+			name:  "Full below half the watermark",
+			marks: defaults, before: OK, free: gib - 1, total: 10 * gib, want: Full,
+		},
+		{
+			name:  "pending writes exceed free space",
+			marks: defaults, before: OK, free: -gib, total: 10 * gib, want: Full,
+		},
+		{
+			name:  "stays Low at the watermark",
+			marks: defaults, before: Low, free: 2 * gib, total: 10 * gib, want: Low,
+		},
+		{
+			name:  "leaves Low 25 percent above the watermark",
+			marks: defaults, before: Low, free: 2*gib + gib/2, total: 10 * gib, want: OK,
+		},
+		{
+			name:  "stays Full at half the watermark",
+			marks: defaults, before: Full, free: gib, total: 10 * gib, want: Full,
+		},
+		{
+			name:  "full becomes low",
+			marks: defaults, before: Full, free: gib + gib/4, total: 10 * gib, want: Low,
+		},
+		{
+			name:  "full becomes OK",
+			marks: defaults, before: Full, free: 3 * gib, total: 10 * gib, want: OK,
+		},
+		{
+			name:  "unknown size",
+			marks: defaults, before: Low, free: 0, total: 0, want: OK,
+		},
+		{
+			name:  "watermarks disabled",
+			marks: Watermarks{}, before: Full, free: 0, total: 10 * gib, want: OK,
+		},
+		{
+			name:  "bytes alone",
+			marks: Watermarks{FreeBytes: gib}, before: OK, free: gib - 1, total: 1000 * gib, want: Low,
+		},
+		{
+			name:  "percent alone",
+			marks: Watermarks{FreePercent: 10}, before: OK, free: 9, total: 100, want: Low,
+		},
 	} {
 		if got := c.marks.NextLevel(c.before, c.free, c.total); got != c.want {
-			t.Errorf("%s: %v, want %v", c.name, got, c.want)
+			t.Errorf("%s: got level %v, want %v", c.name, got, c.want)
 		}
 	}
 }
@@ -47,8 +93,12 @@ func TestLevelsDoNotFlap(t *testing.T) {
 				changes++
 			}
 		}
-		if at != level || changes != 1 {
-			t.Errorf("around %d bytes: %v after %d changes, want %v after one", mark, at, changes, level)
+
+		if at != level {
+			t.Errorf("around %d bytes: got level %v, want %v", mark, at, level)
+		}
+		if changes != 1 {
+			t.Errorf("around %d bytes: got %d level changes, want 1", mark, changes)
 		}
 	}
 }

@@ -46,8 +46,14 @@ func TestFreePacerStepsAndPauses(t *testing.T) {
 				return simulateIO(t, punchTime)
 			})
 
-			if took := time.Since(start); err != nil || !slices.Equal(ends, c.wantEnds) || took != c.wantTime {
-				t.Errorf("%s: got steps to %v in %v, want %v in %v: %v", name, ends, took, c.wantEnds, c.wantTime, err)
+			if err != nil {
+				t.Errorf("%s: Free: %v", name, err)
+			}
+			if !slices.Equal(ends, c.wantEnds) {
+				t.Errorf("%s: the steps end at %v, want %v", name, ends, c.wantEnds)
+			}
+			if took := time.Since(start); took != c.wantTime {
+				t.Errorf("%s: Free took %v, want %v", name, took, c.wantTime)
 			}
 		})
 	}
@@ -63,8 +69,11 @@ func TestFreePacerCancelsPause(t *testing.T) {
 		err := new(FreePacer).Free(ctx, 0, 2*FreeStepBytes, func(_, _ int64) error {
 			return simulateIO(t, time.Minute)
 		})
-		if took := time.Since(start); !errors.Is(err, context.DeadlineExceeded) || took != timeout {
-			t.Errorf("got %v after %v, want the context's error after %v", err, took, timeout)
+		if !errors.Is(err, context.DeadlineExceeded) {
+			t.Errorf("got error %v, want %v", err, context.DeadlineExceeded)
+		}
+		if took := time.Since(start); took != timeout {
+			t.Errorf("Free returned after %v, want %v", took, timeout)
 		}
 	})
 }

@@ -28,31 +28,41 @@ func TestSetCapacity(t *testing.T) {
 	entry := func(i uint64) *raftpb.Entry {
 		return &raftpb.Entry{Index: new(i), Term: new(uint64(5)), Data: make([]byte, 100)}
 	}
+
 	if space := s.DiskSpace(); space.Total != 0 {
 		t.Fatalf("DiskSpace of unlimited store = %+v, want zero", space)
 	}
+
 	s.SetCapacity(250)
 	if err := write(entry(11), entry(12)); err != nil {
-		t.Fatal(err)
+		t.Fatalf("write within the capacity: %v", err)
 	}
-	if space := s.DiskSpace(); space != (storage.DiskSpace{Free: 50, Total: 250}) {
-		t.Fatalf("%+v", space)
+	if got, want := s.DiskSpace(), (storage.DiskSpace{Free: 50, Total: 250}); got != want {
+		t.Fatalf("DiskSpace = %+v, want %+v", got, want)
 	}
+
 	if err := write(entry(13)); !errors.Is(err, ErrFull) {
-		t.Fatalf("%v, want ErrFull", err)
+		t.Fatalf("write beyond the capacity: got %v, want ErrFull", err)
 	}
+
 	s.Crash()
-	if got, err := s.Entries(1, 11, 13, 1<<20); err != nil || len(got) != 2 {
-		t.Fatalf("%d entries after the crash, %v", len(got), err)
+	entries, err := s.Entries(1, 11, 13, 1<<20)
+	if err != nil {
+		t.Fatalf("read after the crash: %v", err)
 	}
+	if len(entries) != 2 {
+		t.Fatalf("got %d entries after the crash, want 2", len(entries))
+	}
+
+	// A full store accepts writes without entries, so a trim can free space.
 	if err := write(); err != nil {
 		t.Fatalf("state-only write: %v", err)
 	}
 	state.Start = storage.Position{Index: 11, Term: 5}
 	if err := write(); err != nil {
-		t.Fatal(err)
+		t.Fatalf("trim: %v", err)
 	}
 	if err := write(entry(13)); err != nil {
-		t.Fatal(err)
+		t.Fatalf("write after the trim: %v", err)
 	}
 }

@@ -3,6 +3,7 @@ package memory
 import (
 	"cmp"
 	"errors"
+	"slices"
 	"strings"
 	"testing"
 
@@ -70,13 +71,23 @@ func appendN(s storage.State, n int) storage.Append {
 	return a
 }
 
-func lastIndex(t *testing.T, s *Store) uint64 {
+// checkLog verifies the last index of the only replica, and the number of unsynced writes.
+func checkLog(t *testing.T, s *Store, wantLast uint64, wantPending int) {
 	t.Helper()
 	all, err := s.Replicas()
-	if err != nil || len(all) != 1 {
-		t.Fatalf("%v, %v", all, err)
+	if err != nil {
+		t.Fatalf("Replicas: %v", err)
 	}
-	return all[0].Last.Index
+	if len(all) != 1 {
+		t.Fatalf("got replicas %+v, want exactly one", all)
+	}
+
+	if got := all[0].Last.Index; got != wantLast {
+		t.Fatalf("got last index %d, want %d", got, wantLast)
+	}
+	if got := s.Pending(); got != wantPending {
+		t.Fatalf("got %d unsynced writes, want %d", got, wantPending)
+	}
 }
 
 func TestCrashDropsUnsyncedWrites(t *testing.T) {
@@ -88,24 +99,25 @@ func TestCrashDropsUnsyncedWrites(t *testing.T) {
 		mustWrite(t, s, a)
 		state = a.State
 	}
-	if lastIndex(t, s) != 16 || s.Pending() != 3 {
-		t.Fatalf("last %d, pending %d", lastIndex(t, s), s.Pending())
-	}
+	checkLog(t, s, 16, 3)
+
+	// Only the first of the three writes survives.
 	s.Sync(1)
 	s.Crash()
-	if lastIndex(t, s) != 12 || s.Pending() != 0 || len(s.SuspectReplicas()) != 0 {
-		t.Fatalf("after the crash: last %d, pending %d, suspect %v", lastIndex(t, s), s.Pending(), s.SuspectReplicas())
+	checkLog(t, s, 12, 0)
+	if suspects := s.SuspectReplicas(); len(suspects) != 0 {
+		t.Fatalf("got suspect replicas %v after the crash, want none", suspects)
 	}
 	if _, err := s.Entries(1, 13, 14, 1); !errors.Is(err, storage.ErrOutOfRange) {
 		t.Fatalf("read dropped entry = %v, want ErrOutOfRange", err)
 	}
+
+	// The log continues from the surviving entries.
 	state.Last.Index = 12
-	mustWrite(t, s, appendN(state, 1)) // continue from the surviving entries
+	mustWrite(t, s, appendN(state, 1))
 	s.Sync(1)
 	s.Crash()
-	if lastIndex(t, s) != 13 {
-		t.Fatalf("last %d, want 13", lastIndex(t, s))
-	}
+	checkLog(t, s, 13, 0)
 }
 
 func TestInjectedCorruption(t *testing.T) {
@@ -114,21 +126,23 @@ func TestInjectedCorruption(t *testing.T) {
 		corrupt func(*Store)
 		suspect bool
 	}{
-		{"an old entry corrupt", func(s *Store) { s.CorruptEntry(1, 11) }, false},
-		{"the last entry corrupt", func(s *Store) { s.CorruptEntry(1, 20) }, true},
-		{"an old entry lost", func(s *Store) { s.LoseEntry(1, 11) }, true},
+		{name: "an old entry corrupt", corrupt: func(s *Store) { s.CorruptEntry(1, 11) }, suspect: false},
+		{name: "the last entry corrupt", corrupt: func(s *Store) { s.CorruptEntry(1, 20) }, suspect: true},
+		{name: "an old entry lost", corrupt: func(s *Store) { s.LoseEntry(1, 11) }, suspect: true},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			s := New()
 			state := bootstrapReplica(t, s, 1)
 			mustWrite(t, s, appendN(state, 10))
+
 			c.corrupt(s)
 			if _, err := s.Entries(1, 11, 21, 100); !errors.Is(err, storage.ErrCorrupt) {
 				t.Fatalf("read: %v, want ErrCorrupt", err)
 			}
+
 			s.Crash()
 			if err := s.SuspectReplicas()[1]; errors.Is(err, storage.ErrCorrupt) != c.suspect {
-				t.Fatalf("suspect: %v, want %v", err, c.suspect)
+				t.Fatalf("after the crash: got suspicion %v, want ErrCorrupt: %t", err, c.suspect)
 			}
 			if c.suspect {
 				checkSuspectUnavailable(t, s, state)
@@ -145,6 +159,7 @@ func checkSuspectUnavailable(t *testing.T, s *Store, state storage.State) {
 	if err := s.Write([]storage.Append{appendN(state, 1)}); !errors.Is(err, storage.ErrCorrupt) {
 		t.Fatalf("a write to a suspect replica: %v, want ErrCorrupt", err)
 	}
+
 	mustWrite(t, s, storage.Append{State: state, Remove: true})
 	if len(s.SuspectReplicas()) != 0 {
 		t.Fatalf("got suspect replicas %v after removal, want none", s.SuspectReplicas())
@@ -154,10 +169,12 @@ func checkSuspectUnavailable(t *testing.T, s *Store, state storage.State) {
 func TestFailWrites(t *testing.T) {
 	s, full := New(), errors.New("full")
 	state := bootstrapReplica(t, s, 1)
+
 	s.FailWrites(full)
 	if err := s.Write([]storage.Append{appendN(state, 1)}); err != full {
-		t.Fatalf("%v, want %v", err, full)
+		t.Fatalf("Write returned %v, want the injected error %v", err, full)
 	}
+
 	s.FailWrites(nil)
 	mustWrite(t, s, appendN(state, 1))
 }
@@ -170,13 +187,21 @@ func TestVerifyReportsEveryCorruptEntry(t *testing.T) {
 	for _, i := range []uint64{11, 12, 100, 210} {
 		s.CorruptEntry(1, i)
 	}
+
 	var got *storage.ReplicaReport
-	if err := storage.Verify(t.Context(), s,
-		func(v storage.VerifyProgress) { got = cmp.Or(v.Report, got) }); err != nil {
+	err := storage.Verify(t.Context(), s, func(v storage.VerifyProgress) { got = cmp.Or(v.Report, got) })
+	if err != nil {
 		t.Fatal(err)
 	}
-	if len(got.Corruptions) != 4 || got.Bytes != 196 || !strings.Contains(got.Corruptions[2], "entry 100 ") {
-		t.Fatalf("%+v", got)
+
+	if len(got.Corruptions) != 4 {
+		t.Fatalf("got corruptions %q, want 4", got.Corruptions)
+	}
+	if want := "entry 100 "; !strings.Contains(got.Corruptions[2], want) {
+		t.Errorf("got third corruption %q, want it to contain %q", got.Corruptions[2], want)
+	}
+	if got.Bytes != 196 {
+		t.Errorf("verified %d bytes, want 196 (one for each intact entry)", got.Bytes)
 	}
 }
 
@@ -190,13 +215,20 @@ func TestCrashWithTornWrite(t *testing.T) {
 	mustWrite(t, s, a)
 	mustWrite(t, s, appendN(a.State, 4), b)
 	mustWrite(t, s, appendN(b.State, 1))
-	if torn := s.CrashWithTornWrite(1); len(torn) != 2 || torn[0] != 1 || torn[1] != 2 {
+
+	// The second write, which has entries of both replicas, is torn.
+	if torn := s.CrashWithTornWrite(1); !slices.Equal(torn, []storage.ReplicaID{1, 2}) {
 		t.Fatalf("torn replicas = %v, want [1 2]", torn)
 	}
-	if bad := s.SuspectReplicas(); len(bad) != 2 || !errors.Is(bad[1], storage.ErrCorrupt) {
-		t.Fatalf("suspect: %v", bad)
+	suspects := s.SuspectReplicas()
+	if len(suspects) != 2 {
+		t.Fatalf("got suspect replicas %v, want 2", suspects)
+	}
+	if !errors.Is(suspects[1], storage.ErrCorrupt) {
+		t.Fatalf("replica 1 is suspect with %v, want ErrCorrupt", suspects[1])
 	}
 
+	// In a new store, the second write only raises the term.
 	s = New()
 	one = bootstrapReplica(t, s, 1)
 	s.DelaySync()
@@ -204,11 +236,13 @@ func TestCrashWithTornWrite(t *testing.T) {
 	mustWrite(t, s, a)
 	a.State.Term++
 	mustWrite(t, s, storage.Append{State: a.State})
-	if torn := s.CrashWithTornWrite(1); len(torn) != 0 || lastIndex(t, s) != 12 || s.Pending() != 0 {
-		t.Fatalf("torn: %v, last %d, pending %d", torn, lastIndex(t, s), s.Pending())
+
+	if torn := s.CrashWithTornWrite(1); len(torn) != 0 {
+		t.Fatalf("torn replicas = %v, want none", torn)
 	}
+	checkLog(t, s, 12, 0)
 	if got, _ := s.State(Durable, 1); got.Term != one.Term {
-		t.Fatalf("term %d from a dropped write survived", got.Term)
+		t.Fatalf("got term %d from a dropped write, want %d", got.Term, one.Term)
 	}
 }
 
@@ -221,12 +255,17 @@ func TestMarkRestoredWithManyReplicas(t *testing.T) {
 	for r := range last {
 		bootstrapReplica(t, s, r+1)
 	}
+
 	if _, err := storage.MarkRestored(s, 0); err != nil {
 		t.Fatal(err)
 	}
+
 	states, err := s.Replicas()
-	if err != nil || len(states) != int(last) {
-		t.Fatalf("%d replicas: %v", len(states), err)
+	if err != nil {
+		t.Fatalf("Replicas: %v", err)
+	}
+	if len(states) != int(last) {
+		t.Fatalf("got %d replicas, want %d", len(states), last)
 	}
 	for _, state := range states {
 		if state.Term == 0 {
@@ -243,12 +282,19 @@ func TestCloneEntry(t *testing.T) {
 		{Index: new(uint64(7)), Data: []byte{}},
 		{Index: new(uint64(7)), Term: new(uint64(3)), Type: &kind, Data: []byte("x")},
 	} {
-		c := cloneEntry(e)
-		if want := proto.CloneOf(e); !proto.Equal(c, want) || (c.Data == nil) != (want.Data == nil) {
-			t.Errorf("the copy of %v is %v", e, c)
+		clone := cloneEntry(e)
+
+		want := proto.CloneOf(e)
+		if !proto.Equal(clone, want) {
+			t.Errorf("got clone %v, want %v", clone, want)
 		}
+		if (clone.Data == nil) != (want.Data == nil) {
+			t.Errorf("the clone of %v has data %#v, want %#v", e, clone.Data, want.Data)
+		}
+
 		for i := range e.Data {
-			if e.Data[i]++; c.Data[i] == e.Data[i] {
+			e.Data[i]++
+			if clone.Data[i] == e.Data[i] {
 				t.Errorf("the copy of %v shares its data", e)
 			}
 		}

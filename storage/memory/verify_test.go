@@ -34,6 +34,7 @@ func TestVerifyReportsCorruptionOfRemovedReplica(t *testing.T) {
 	for reads := range 12 {
 		s := &replacingStore{Store: newSixEntryStore(t), reads: reads}
 		s.CorruptEntry(1, 3)
+
 		if reported := verifyCorruptions(t, s); len(reported) != 1 {
 			t.Errorf("removed after %d reads: got %q, want one corrupt entry", reads, reported)
 		}
@@ -58,7 +59,7 @@ func (s *flakyStore) Entries(id storage.ReplicaID, lo, _, _ uint64) ([]*raftpb.E
 
 func TestVerifyIgnoresTransientCorruption(t *testing.T) {
 	if reported := verifyCorruptions(t, &flakyStore{Store: newSixEntryStore(t)}); len(reported) > 0 {
-		t.Errorf("%q", reported)
+		t.Errorf("got corruptions %q, want none", reported)
 	}
 }
 
@@ -70,6 +71,7 @@ func newSixEntryStore(t *testing.T) *Store {
 	for index := range uint64(6) {
 		a.Entries = append(a.Entries, &raftpb.Entry{Index: new(index + 1), Term: new(uint64(1)), Data: []byte("x")})
 	}
+
 	s := New()
 	if err := s.Write([]storage.Append{a}); err != nil {
 		t.Fatal(err)

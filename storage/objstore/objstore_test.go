@@ -19,13 +19,22 @@ func TestFileBucket(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	buckettest.Run(t, b)
-	if dirs, err := b.ListDirs(t.Context(), ""); len(dirs) > 0 || err != nil {
-		t.Errorf("ListDirs of the emptied bucket = %v, %v", dirs, err)
+	dirs, err := b.ListDirs(t.Context(), "")
+	if err != nil {
+		t.Errorf("ListDirs: %v", err)
 	}
+	if len(dirs) > 0 {
+		t.Errorf("the emptied bucket has directories %v, want none", dirs)
+	}
+
 	for _, key := range []string{"../escape", "/absolute", "a/../../b", "", "."} {
-		if b.Put(t.Context(), key, nil) == nil || b.Delete(t.Context(), key) == nil {
-			t.Errorf("key %q was accepted", key)
+		if err := b.Put(t.Context(), key, nil); err == nil {
+			t.Errorf("Put(%q) succeeded, want an error", key)
+		}
+		if err := b.Delete(t.Context(), key); err == nil {
+			t.Errorf("Delete(%q) succeeded, want an error", key)
 		}
 	}
 }
@@ -48,8 +57,16 @@ func TestOpenRejectsInvalidURL(t *testing.T) {
 		"s3://user:secret@bucket%": "invalid",
 	} {
 		_, err := objstore.Open(t.Context(), url)
-		if err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "secret") {
-			t.Errorf("Open(%q) = %v, want %q and no secret", url, err, want)
+		if err == nil {
+			t.Errorf("Open(%q) succeeded, want an error containing %q", url, want)
+			continue
+		}
+
+		if !strings.Contains(err.Error(), want) {
+			t.Errorf("Open(%q) = %v, want an error containing %q", url, err, want)
+		}
+		if strings.Contains(err.Error(), "secret") {
+			t.Errorf("Open(%q) = %v, want an error without the secret", url, err)
 		}
 	}
 }

@@ -14,15 +14,22 @@ func TestWatchdogAbandonsHungCall(t *testing.T) {
 		call := func() (int, error) { <-resume; return 1, nil }
 		limited, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
+
+		// The first call hangs until its deadline. The second has no deadline, but must fail too.
 		for _, ctx := range []context.Context{limited, t.Context()} {
 			if _, err := watch(ctx, w, call); !errors.Is(err, errUnresponsive) {
 				t.Errorf("error = %v, want %v", err, errUnresponsive)
 			}
 		}
+
 		close(resume)
 		synctest.Wait()
-		if n, err := watch(t.Context(), w, call); n != 1 || err != nil {
-			t.Errorf("after recovery: result %d, error %v", n, err)
+		n, err := watch(t.Context(), w, call)
+		if err != nil {
+			t.Errorf("after recovery: got error %v, want none", err)
+		}
+		if n != 1 {
+			t.Errorf("after recovery: got result %d, want 1", n)
 		}
 	})
 }

@@ -23,9 +23,18 @@ func TestPanicIsReportedWithItsOriginalStack(t *testing.T) {
 	} {
 		reported := make(chan error, 1)
 		run(func(err error) { reported <- err })
-		e, ok := errors.AsType[*Error](<-reported)
-		if !ok || e.Value != "injected" || !bytes.Contains(e.Stack, []byte("explode")) {
-			t.Errorf("%s: got %+v, want the injected panic and its stack", name, e)
+		err := <-reported
+		e, ok := errors.AsType[*Error](err)
+		if !ok {
+			t.Errorf("%s: got error %v of type %T, want an *Error", name, err, err)
+			continue
+		}
+
+		if e.Value != "injected" {
+			t.Errorf("%s: got panic value %v, want injected", name, e.Value)
+		}
+		if !bytes.Contains(e.Stack, []byte("explode")) {
+			t.Errorf("%s: got a stack without the function explode:\n%s", name, e.Stack)
 		}
 	}
 }
