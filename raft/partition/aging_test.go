@@ -74,6 +74,7 @@ func (l *agingLog) run(days int64, write func(elapsed int64), check func()) {
 		write(elapsed)
 		l.written = l.dateOffsets(l.written, l.p.HighWatermark())
 		l.advanceClock(l.now, dayMS)
+
 		if to := l.p.RetentionStartOffset(l.policy, l.now); to > l.p.Start() {
 			l.trim(to)
 		}
@@ -81,14 +82,20 @@ func (l *agingLog) run(days int64, write func(elapsed int64), check func()) {
 			l.stageEntries(l.compact(plan, 1<<20))
 			l.compacted = l.dateOffsets(l.compacted, plan.Upto)
 		}
+
 		check()
+
+		// Restart, and erase the reclaimable entries so that any later read of them fails.
 		if elapsed%dayMS == 0 {
 			l.restart()
 			clear(l.log[:l.p.Reclaimable()])
 		}
-		if n, passes := len(l.p.segments.closed), len(l.p.compaction.passes); n > 2*maxSegments ||
-			passes > maxCompactionPasses {
-			l.t.Fatalf("state grew to %d segments and %d passes", n, passes)
+
+		if n := len(l.p.segments.closed); n > 2*maxSegments {
+			l.t.Fatalf("got %d segments, want at most %d", n, 2*maxSegments)
+		}
+		if n := len(l.p.compaction.passes); n > maxCompactionPasses {
+			l.t.Fatalf("got %d compaction passes, want at most %d", n, maxCompactionPasses)
 		}
 	}
 }
@@ -112,14 +119,15 @@ func (l *agingLog) put(batches int, key, timestamp int64) {
 	}
 }
 
-// checkBoundary checks that the offsets below boundary are older than minAge according to times, and
-// that the other offsets are not older than maxAge.
+// checkBoundary checks that the offsets below boundary are older than minAge according to times,
+// and that the other offsets are not older than maxAge.
 func (l *agingLog) checkBoundary(times []int64, boundary, minAge, maxAge int64) {
 	day := (l.now - agingStart) / dayMS
 	if boundary > 0 && l.now-times[boundary-1] <= minAge {
 		l.t.Fatalf("day %d: offset %d expired after %d ms, want more than %d",
 			day, boundary-1, l.now-times[boundary-1], minAge)
 	}
+
 	if boundary < int64(len(times)) && l.now-times[boundary] > maxAge {
 		l.t.Fatalf("day %d: offset %d remains after %d ms, want at most %d",
 			day, boundary, l.now-times[boundary], maxAge)
@@ -136,6 +144,7 @@ func TestAgingRetention(t *testing.T) {
 		for _, cleanup := range []string{"delete", "compact,delete"} {
 			t.Run(name+"/"+cleanup, func(t *testing.T) {
 				l := newAgingLog(t, map[string]string{"cleanup.policy": cleanup})
+
 				l.run(days, func(elapsed int64) { l.put(batches(elapsed), elapsed, l.now) }, l.checkRetention)
 			})
 		}
@@ -145,13 +154,16 @@ func TestAgingRetention(t *testing.T) {
 func TestAgingRetentionWithoutTimestamps(t *testing.T) {
 	days := longtest.Size(sampleDays, fullDays)
 	l := newAgingLog(t, nil)
+
 	l.run(days, func(int64) { l.put(1, 0, -1) }, l.checkRetention)
 }
 
 // A second producer replays records with arbitrary past timestamps.
 func TestAgingRetentionWithUnorderedTimestamps(t *testing.T) {
 	days := longtest.Size(sampleDays, fullDays)
-	l, random := newAgingLog(t, nil), rand.New(rand.NewPCG(1, 2))
+	l := newAgingLog(t, nil)
+	random := rand.New(rand.NewPCG(1, 2))
+
 	l.run(days, func(int64) {
 		l.put(1, 0, l.now)
 		l.put(1, 0, random.Int64N(l.now))
@@ -163,7 +175,9 @@ func TestAgingRetentionWithFrequentCompaction(t *testing.T) {
 	days := longtest.Size(sampleDays, fullDays)
 	l := newAgingLog(t, map[string]string{"cleanup.policy": "compact,delete"})
 	l.policy.SegmentBytes = 1 << 10 // scaled down with the records
+
 	l.run(days, func(elapsed int64) { l.put(1, elapsed/(12*hourMS), l.now) }, l.checkRetention)
+
 	l.checkBoundary(l.written, l.p.CompactedRange().Upto, -1, dayMS)
 }
 
@@ -173,6 +187,7 @@ func TestAgingCompactionLag(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			l := newAgingLog(t, map[string]string{"cleanup.policy": "compact"})
 			l.policy.MinLagMS, l.policy.MaxLagMS = 2*dayMS, 3*dayMS
+
 			l.run(days, func(elapsed int64) { l.put(batches(elapsed), 0, l.now) }, func() {
 				l.checkBoundary(l.written, l.p.CompactedRange().Upto, l.policy.MinLagMS, l.policy.MaxLagMS)
 			})
@@ -183,6 +198,7 @@ func TestAgingCompactionLag(t *testing.T) {
 func TestAgingProducerState(t *testing.T) {
 	for _, period := range []int64{agingStepMS, 5 * dayMS} {
 		l := newAgingLog(t, nil)
+
 		l.run(90, func(elapsed int64) {
 			if elapsed%period == 0 { // The producer ID equals the offset.
 				l.commit(batchSpec{producer: l.p.HighWatermark(), time: l.now})
@@ -202,9 +218,11 @@ func (l *agingLog) archive(tier TierPolicy) {
 			MaxTimestamp: l.written[plan.SegmentEnd-1], Created: l.now,
 		})
 	}
+
 	if plan.TrimLocalTo > plan.LocalStart {
 		l.p.trimLocal(plan.TrimLocalTo)
 	}
+
 	start, err := plan.RetentionStartOffset(l.policy, l.now, nil)
 	if err != nil {
 		l.t.Fatal(err)
@@ -221,11 +239,14 @@ func TestAgingTieredRetention(t *testing.T) {
 	}
 	for name, batches := range workloads {
 		t.Run(name, func(t *testing.T) {
-			l, tier := newAgingLog(t, settings), TierPolicyOf(defaultsWith(settings))
+			l := newAgingLog(t, settings)
+			tier := TierPolicyOf(defaultsWith(settings))
+
 			l.run(longtest.Size[int64](45, 90), func(elapsed int64) { l.put(batches(elapsed), 0, l.now) }, func() {
 				if l.now < agingStart+25*dayMS {
 					return
 				}
+
 				l.archive(tier)
 				l.checkBoundary(l.written, l.p.LocalStart(), tier.LocalMS, withIndexDelay(tier.LocalMS))
 				l.checkBoundary(l.written, l.p.Start(), 30*dayMS, withIndexDelay(30*dayMS)+tier.SegmentMS)

@@ -29,9 +29,16 @@ func (s *singleReplica) visibleBatches() (all []batch.Batch) {
 	c := s.p.CompactedRange()
 	readEntry := func(index uint64) {
 		h, ok, err := ParseHeader(s.log[index-1])
-		if err != nil || !ok || index <= s.p.Reclaimable() {
-			s.t.Fatalf("entry %d cannot be read: %v (reclaimable up to %d)", index, err, s.p.Reclaimable())
+		if err != nil {
+			s.t.Fatalf("parse the header of entry %d: %v", index, err)
 		}
+		if !ok {
+			s.t.Fatalf("entry %d has no header", index)
+		}
+		if index <= s.p.Reclaimable() {
+			s.t.Fatalf("entry %d is needed, but entries up to %d are reclaimable", index, s.p.Reclaimable())
+		}
+
 		for rest := Payload(s.log[index-1]); len(rest) > 0; {
 			b, after, ok := batch.Next(rest)
 			if !ok {
@@ -43,6 +50,7 @@ func (s *singleReplica) visibleBatches() (all []batch.Batch) {
 			rest = after
 		}
 	}
+
 	for _, k := range c.Retained {
 		readEntry(k.Index)
 	}
@@ -81,21 +89,27 @@ func (s *singleReplica) iterateBatches(from, to int64, f func(batch.Batch) error
 // compact executes a compaction plan and returns its entries.
 func (s *singleReplica) compact(c CompactionPlan, limit int) (entries [][]byte) {
 	s.t.Helper()
-	w, written := NewCompactor(c, limit), int64(0)
+	w := NewCompactor(c, limit)
 	if err := w.Scan(s.iterateBatches); err != nil {
 		s.t.Fatal(err)
 	}
+
 	size, err := w.MeasureOutputBytes(s.iterateBatches)
 	if err != nil {
 		s.t.Fatal(err)
 	}
+
+	var written int64
 	err = w.Write(s.iterateBatches, func(entry []byte) error {
 		written += int64(len(entry))
 		entries = append(entries, entry)
 		return nil
 	})
-	if err != nil || written != size {
-		s.t.Fatalf("wrote %d bytes, want %d: %v", written, size, err)
+	if err != nil {
+		s.t.Fatalf("write the compacted log: %v", err)
+	}
+	if written != size {
+		s.t.Fatalf("compaction wrote %d bytes, want the measured %d", written, size)
 	}
 	return entries
 }
@@ -104,8 +118,12 @@ func (s *singleReplica) compact(c CompactionPlan, limit int) (entries [][]byte) 
 func (s *singleReplica) stageEntries(entries [][]byte) {
 	s.t.Helper()
 	for i, e := range entries {
-		if n, err := s.p.StageEntry(e); err != nil || n != 0 {
-			s.t.Fatalf("stage compaction entry %d: got position %d, error %v", i, n, err)
+		position, err := s.p.StageEntry(e)
+		if err != nil {
+			s.t.Fatalf("stage compaction entry %d: %v", i, err)
+		}
+		if position != 0 {
+			s.t.Fatalf("compaction entry %d: position = %v, want 0", i, position)
 		}
 		s.propose()
 		s.apply()
@@ -133,6 +151,7 @@ func drawKeyed(t *rapid.T, time int64) batch.Batch {
 			all[i].Value = fmt.Append(nil, "v", time, i)
 		}
 	}
+
 	b, err := batch.Build(all).Recompress(int8(uniformByte.Draw(t, "snappy")/128) * 2)
 	if err != nil {
 		t.Fatal(err)
@@ -150,9 +169,11 @@ func TestCompactionRetainsLatestRecordPerKey(t *testing.T) {
 		written := map[int64]batch.Record{}
 		latest := map[string]int64{}
 		now := int64(1000)
+
 		for range 5 + uniformByte.Draw(t, "steps")/8 {
 			pause := int64(uniformByte.Draw(t, "pause"))
 			now += max(pause, (pause-128)*20) // sometimes exceeds the tombstone retention
+
 			switch action := uniformByte.Draw(t, "what"); {
 			case action < 170:
 				if _, err := s.p.Stage(drawKeyed(t, now), StageOptions{AppendTime: -1}); err != nil {
@@ -160,10 +181,13 @@ func TestCompactionRetainsLatestRecordPerKey(t *testing.T) {
 				}
 				s.propose()
 				s.apply()
+
+				// Add the stored records to the model.
 				for rest := Payload(s.log[len(s.log)-1]); len(rest) > 0; {
 					b, after, _ := batch.Next(rest)
 					for _, r := range decodeRecords(t, []batch.Batch{b}) {
-						written[r.Offset], latest[string(r.Key)] = r, r.Offset
+						written[r.Offset] = r
+						latest[string(r.Key)] = r.Offset
 					}
 					rest = after
 				}
@@ -178,6 +202,7 @@ func TestCompactionRetainsLatestRecordPerKey(t *testing.T) {
 				if !ok {
 					continue
 				}
+
 				entries := s.compact(c, 200)
 				if uniformByte.Draw(t, "interrupted") < 60 { // Simulate a leader change or cancellation.
 					entries = entries[:len(entries)/2]
@@ -186,11 +211,14 @@ func TestCompactionRetainsLatestRecordPerKey(t *testing.T) {
 				checkCompacted(t, s, written, latest, now)
 			}
 		}
+
 		checkCompacted(t, s, written, latest, now)
 	})
 }
 
+// checkCompacted compares the log with the written records and the latest offset of each key.
 func checkCompacted(t *rapid.T, s *singleReplica, written map[int64]batch.Record, latest map[string]int64, now int64) {
+	// The remaining records are unchanged and in order.
 	seen := map[int64]bool{}
 	last := int64(-1)
 	for _, r := range decodeRecords(t, s.visibleBatches()) {
@@ -198,15 +226,28 @@ func checkCompacted(t *rapid.T, s *singleReplica, written map[int64]batch.Record
 			continue // the batch straddles the log start
 		}
 		want := written[r.Offset]
-		if r.Offset <= last || !bytes.Equal(r.Key, want.Key) || !bytes.Equal(r.Value, want.Value) ||
-			r.Timestamp != want.Timestamp {
-			t.Fatalf("got record %+v after offset %d, want %+v", r, last, want)
+		if r.Offset <= last {
+			t.Fatalf("got offset %d after offset %d, want increasing offsets", r.Offset, last)
 		}
-		last, seen[r.Offset] = r.Offset, true
+		unchanged := bytes.Equal(r.Key, want.Key) && bytes.Equal(r.Value, want.Value) && r.Timestamp == want.Timestamp
+		if !unchanged {
+			t.Fatalf("got record %+v, want %+v", r, want)
+		}
+		last = r.Offset
+		seen[r.Offset] = true
 	}
-	if all := s.visibleBatches(); s.p.start < s.p.next && (len(all) == 0 || all[len(all)-1].NextOffset() != s.p.next) {
-		t.Fatalf("log range is [%d, %d), but its %d batches do not reach the end", s.p.start, s.p.next, len(all))
+
+	// A consumer must be able to reach the log end.
+	if all := s.visibleBatches(); s.p.start < s.p.next {
+		if len(all) == 0 {
+			t.Fatalf("the log range [%d, %d) has no batches", s.p.start, s.p.next)
+		}
+		if got := all[len(all)-1].NextOffset(); got != s.p.next {
+			t.Fatalf("end of the last batch = %v, want %v", got, s.p.next)
+		}
 	}
+
+	// Only superseded records and expired tombstones in the compacted range may be missing.
 	due := s.p.compaction.tombstoneHorizon(now, eagerPolicy.TombstoneMS)
 	for offset, r := range written {
 		newest := latest[string(r.Key)] == offset
@@ -218,6 +259,7 @@ func checkCompacted(t *rapid.T, s *singleReplica, written map[int64]batch.Record
 			t.Fatalf("uncompacted offset %d is missing", offset)
 		}
 	}
+
 	// Superseded records must not remain in the compacted range.
 	for offset := range seen {
 		at := latest[string(written[offset].Key)]
@@ -233,23 +275,35 @@ func TestCompactionInterruptedHasNoEffect(t *testing.T) {
 	for i := range 20 {
 		s.commitBatch(batch.Build([]batch.Record{{Key: fmt.Append(nil, i%10), Value: fmt.Append(nil, i)}}))
 	}
+
 	c, ok := s.p.PlanCompaction(eagerPolicy, 1)
-	if !ok || c.Upto != 20 {
-		t.Fatalf("%+v %v", c, ok)
+	if !ok {
+		t.Fatal("no compaction is due")
+	}
+	if c.Upto != 20 {
+		t.Fatalf("compaction end = %v, want 20", c.Upto)
 	}
 	before := decodeRecords(t, s.visibleBatches())
 	entries := s.compact(c, 100)
 	if len(entries) < 4 {
 		t.Fatalf("%d entries are too few for this test", len(entries))
 	}
+
+	// A leader change interrupts the compaction after two entries.
 	s.stageEntries(entries[:2])
 	s.becomeLeader(2)
 	if after := decodeRecords(t, s.visibleBatches()); len(after) != len(before) {
 		t.Fatalf("got %d records, want %d", len(after), len(before))
 	}
+
+	// A complete compaction replaces the log.
 	s.stageEntries(s.compact(c, 100))
-	if after := decodeRecords(t, s.visibleBatches()); len(after) != 10 || after[0].Offset != 10 {
-		t.Fatalf("got %d records, want 10 starting at offset 10", len(after))
+	after := decodeRecords(t, s.visibleBatches())
+	if got := len(after); got != 10 {
+		t.Fatalf("records after the compaction = %v, want 10", got)
+	}
+	if got := after[0].Offset; got != 10 {
+		t.Fatalf("first offset after the compaction = %v, want 10", got)
 	}
 	if s.p.Reclaimable() < c.index {
 		t.Fatalf("got reclaimable index %d, want at least %d", s.p.Reclaimable(), c.index)
@@ -260,6 +314,7 @@ func TestCompactionInterruptedHasNoEffect(t *testing.T) {
 	if first := s.p.CompactedRange().Retained[0].Index; s.p.Reclaimable() != first-1 {
 		t.Fatalf("got reclaimable index %d, want the index before %d", s.p.Reclaimable(), first)
 	}
+
 	// An out-of-sequence retained entry is an invariant violation.
 	s.append(entries[1])
 	if _, err := s.p.Apply(uint64(len(s.log)), s.term, entries[1]); err == nil {
@@ -278,12 +333,14 @@ func TestCompactionOfIdleLogReclaimsOldOutput(t *testing.T) {
 		}
 		s.commitBatch(batch.Build([]batch.Record{r}))
 	}
+
 	for pass, now := range []int64{1, 1 + 2*eagerPolicy.TombstoneMS} {
 		c, ok := s.p.PlanCompaction(eagerPolicy, now)
 		if !ok {
 			t.Fatalf("compaction %d is not due", pass+1)
 		}
 		s.stageEntries(s.compact(c, 100))
+
 		for range 2 { // Check before and after a restart.
 			if first := s.p.CompactedRange().Retained[0].Index; s.p.Reclaimable() != first-1 {
 				t.Fatalf("compaction %d: got reclaimable index %d, want the index before %d",
@@ -292,6 +349,7 @@ func TestCompactionOfIdleLogReclaimsOldOutput(t *testing.T) {
 			s.restart()
 		}
 	}
+
 	s.commitBatch(batch.Build([]batch.Record{{Key: []byte("k"), Value: []byte("v")}}))
 	if seen := decodeRecords(t, s.visibleBatches()); len(seen) != 6 {
 		t.Fatalf("got %d records, want 6", len(seen))
@@ -314,18 +372,28 @@ func TestCompactionPreservesProducerState(t *testing.T) {
 	for seq := range int32(8) {
 		s.commit(batchSpec{producer: 7, seq: seq, value: "without a key, so it is dropped"})
 	}
+
 	c, _ := s.p.PlanCompaction(eagerPolicy, 1)
 	s.stageEntries(s.compact(c, 1000))
-	if seen := s.visibleBatches(); len(seen) != 1 || seen[0].Count() != 0 || seen[0].NextOffset() != 8 {
-		t.Fatalf("got %d batches, want one empty final batch", len(seen))
+	seen := s.visibleBatches()
+	if got := len(seen); got != 1 {
+		t.Fatalf("batches after the compaction = %v, want 1", got)
 	}
+	if got := seen[0].Count(); got != 0 {
+		t.Fatalf("records in the final batch = %v, want 0", got)
+	}
+	if got := seen[0].NextOffset(); got != 8 {
+		t.Fatalf("end of the final batch = %v, want 8", got)
+	}
+
 	restored := New(Limits{})
 	if err := restored.Restore(s.p.Snapshot()); err != nil {
 		t.Fatal(err)
 	}
 	if !bytes.Equal(restored.Snapshot(), s.p.Snapshot()) {
-		t.Fatal("the restored replica differs")
+		t.Fatalf("restored snapshot = %x, want %x", restored.Snapshot(), s.p.Snapshot())
 	}
+
 	if at := s.stage(batchSpec{producer: 7, seq: 7}); at.BaseOffset != 7 {
 		t.Fatalf("duplicate staged at %+v, want offset 7", at)
 	}

@@ -3,6 +3,7 @@ package partition
 import (
 	"bytes"
 	"fmt"
+	"slices"
 	"testing"
 
 	"pgregory.net/rapid"
@@ -30,12 +31,14 @@ func (l *txnLogModel) writeKeyed(t *rapid.T, s *singleReplica, producer int64, t
 			l.open[producer] = new(bool)
 		}
 	}
+
 	at, err := s.p.Stage(b, StageOptions{AppendTime: -1})
 	if err != nil {
 		t.Fatal(err)
 	}
 	s.propose()
 	s.apply()
+
 	for i, r := range decodeRecords(t, []batch.Batch{b}) {
 		r.Offset = at.BaseOffset + int64(i)
 		l.written[r.Offset] = r
@@ -52,15 +55,23 @@ func (l *txnLogModel) isCommitted(offset int64) bool {
 
 // check compares a read_committed consumer's view with the model.
 func (l *txnLogModel) check(t *rapid.T, s *singleReplica, now int64) {
-	raw, stable := s.visibleBatches(), s.p.LastStable()
+	raw := s.visibleBatches()
+	stable := s.p.LastStable()
+
+	// The consumer receives only committed records, unchanged.
 	seen := map[int64]bool{}
 	for _, r := range decodeRecords(t, readCommitted(raw, s.p, s.p.Start(), stable)) {
 		want := l.written[r.Offset]
-		if !bytes.Equal(r.Key, want.Key) || !bytes.Equal(r.Value, want.Value) || !l.isCommitted(r.Offset) {
-			t.Fatalf("got record %+v, want %+v (committed: %v)", r, want, l.isCommitted(r.Offset))
+		if !bytes.Equal(r.Key, want.Key) || !bytes.Equal(r.Value, want.Value) {
+			t.Fatalf("got record %+v, want %+v", r, want)
+		}
+		if !l.isCommitted(r.Offset) {
+			t.Fatalf("the uncommitted record at offset %d is visible", r.Offset)
 		}
 		seen[r.Offset] = true
 	}
+
+	// Only superseded records and expired tombstones in the compacted range may be missing.
 	latest := map[string]int64{}
 	for offset, r := range l.written {
 		if offset < s.p.compaction.Upto && l.isCommitted(offset) {
@@ -73,6 +84,7 @@ func (l *txnLogModel) check(t *rapid.T, s *singleReplica, now int64) {
 			due = pass.upto
 		}
 	}
+
 	for offset, r := range l.written {
 		wanted := offset >= s.p.compaction.Upto || latest[string(r.Key)] == offset && (r.Value != nil || offset >= due)
 		if offset >= s.p.Start() && offset < stable && l.isCommitted(offset) && wanted && !seen[offset] {
@@ -80,6 +92,7 @@ func (l *txnLogModel) check(t *rapid.T, s *singleReplica, now int64) {
 				offset, s.p.compaction.Upto, stable)
 		}
 	}
+
 	checkMarkersRetained(t, s, raw)
 }
 
@@ -96,6 +109,7 @@ func checkMarkersRetained(t *rapid.T, s *singleReplica, raw []batch.Batch) {
 			pending[b.ProducerID()] = true
 		}
 	}
+
 	for id := range pending {
 		if s.p.producers[id].openTxnStart() == noTransaction {
 			t.Fatalf("records of producer %d were retained without their marker", id)
@@ -112,11 +126,13 @@ func TestCompactionWithTransactions(t *testing.T) {
 			Keys:    1 + uniformByte.Draw(t, "keys")/16,
 		})
 		s.p.segments.targetBytes = 300
-		l := &txnLogModel{map[int64]batch.Record{}, map[int64]*bool{}, map[int64]*bool{}, nil}
+		l := &txnLogModel{written: map[int64]batch.Record{}, outcomes: map[int64]*bool{}, open: map[int64]*bool{}}
 		now := int64(1000)
+
 		for range 10 + uniformByte.Draw(t, "steps")/6 {
 			now += int64(uniformByte.Draw(t, "pause")) * 4
 			producer := 1 + int64(uniformByte.Draw(t, "producer")/86)
+
 			switch action := uniformByte.Draw(t, "what"); {
 			case action < 50:
 				l.writeKeyed(t, s, 0, now)
@@ -142,13 +158,15 @@ func TestCompactionWithTransactions(t *testing.T) {
 				if c.Upto > s.p.LastStable() {
 					t.Fatalf("compaction end %d exceeds last stable offset %d", c.Upto, s.p.LastStable())
 				}
+
 				entries := s.compact(c, 200)
 				if uniformByte.Draw(t, "interrupted") < 40 {
 					entries = entries[:len(entries)/2]
 				}
 				s.stageEntries(entries)
-				l.passes = append(l.passes, compactionPass{s.p.compaction.Upto, now})
+				l.passes = append(l.passes, compactionPass{upto: s.p.compaction.Upto, time: now})
 			}
+
 			l.check(t, s, now)
 		}
 	})
@@ -156,7 +174,7 @@ func TestCompactionWithTransactions(t *testing.T) {
 
 // Compaction finds all aborted transactions with bounded memory.
 func TestCompactionWithManyAbortedTransactions(t *testing.T) {
-	const transactions, keys = 500, 64
+	const transactions, committed, keys = 500, 3, 64
 	s := newSingleReplica(t, Limits{Aborted: 1, Keys: keys})
 	s.p.segments.targetBytes = 1 << 20 // a single segment
 	for i := range transactions {
@@ -164,20 +182,32 @@ func TestCompactionWithManyAbortedTransactions(t *testing.T) {
 		b.SetProducer(7, 0, batch.NoSequence)
 		b.SetTransaction(true, false)
 		s.commitBatch(b)
-		s.endTxn(7, 0, i < 3)
+		s.endTxn(7, 0, i < committed)
 	}
+
 	c, ok := s.p.PlanCompaction(eagerPolicy, 1)
-	if !ok || c.AbortedFrom <= c.Dirty {
-		t.Fatalf("setup failed: plan %+v", c)
+	if !ok {
+		t.Fatal("no compaction is due")
 	}
-	w := NewCompactor(c, 1<<20)
-	if to, aborts, err := w.scanAbortedRange(s.iterateBatches, c.Dirty, c.Upto); err != nil || len(aborts) > keys ||
-		to == c.Upto {
-		t.Errorf("scan was not bounded: %d transactions up to offset %d: %v", len(aborts), to, err)
+	if c.AbortedFrom <= c.Dirty {
+		t.Fatalf("setup: aborts are tracked from offset %d, want above the dirty offset %d", c.AbortedFrom, c.Dirty)
 	}
+
+	// One scan stops before it exceeds the memory limit.
+	to, aborts, err := NewCompactor(c, 1<<20).scanAbortedRange(s.iterateBatches, c.Dirty, c.Upto)
+	if err != nil {
+		t.Fatalf("scan for aborted transactions: %v", err)
+	}
+	if len(aborts) > keys {
+		t.Errorf("one scan returned %d transactions, want at most %d", len(aborts), keys)
+	}
+	if to == c.Upto {
+		t.Errorf("one scan reached the compaction end %d, want it to stop earlier", to)
+	}
+
 	s.stageEntries(s.compact(c, 1<<20))
 	for _, b := range s.visibleBatches() {
-		if !b.Control() && b.BaseOffset() < c.Upto && b.BaseOffset() >= 6 {
+		if !b.Control() && b.BaseOffset() < c.Upto && b.BaseOffset() >= 2*committed {
 			t.Fatalf("aborted offset %d was retained", b.BaseOffset())
 		}
 	}
@@ -193,6 +223,7 @@ func TestCompactionRemovesMarkersAfterRecords(t *testing.T) {
 		b.SetTransaction(true, false)
 		s.commitBatch(b)
 	}
+
 	compact := func(now int64, want ...int64) {
 		t.Helper()
 		c, ok := s.p.PlanCompaction(eagerPolicy, now)
@@ -200,22 +231,26 @@ func TestCompactionRemovesMarkersAfterRecords(t *testing.T) {
 			t.Fatalf("no compaction due at %d", now)
 		}
 		s.stageEntries(s.compact(c, 1<<20))
+
 		var left []int64
 		for _, b := range s.visibleBatches() {
 			left = append(left, b.BaseOffset())
 		}
-		if len(left) != len(want) || len(left) > 0 && (left[0] != want[0] || left[len(left)-1] != want[len(want)-1]) {
-			t.Fatalf("got offsets %v, want %v", left, want)
+		if !slices.Equal(left, want) {
+			t.Fatalf("compaction at time %d retained offsets %v, want %v", now, left, want)
 		}
 	}
+
 	keyed("a") // 0, and its marker at 1
 	s.endTxn(7, 0, true)
 	keyed("b") // 2, aborted by 3
 	s.endTxn(7, 0, false)
 	compact(10_000, 0, 1, 3)
+
 	keyed("a") // 4, which replaces the first, and its marker at 5
 	s.endTxn(7, 0, true)
 	compact(12_000, 1, 4, 5) // the abort marker has expired
+
 	s.commitBatch(batch.Build([]batch.Record{{Key: []byte("c"), Value: []byte("v")}}))
 	compact(14_000, 4, 5, 6)
 }

@@ -28,7 +28,7 @@ func (g *simGroup) appliedRecords(h *simReplica) (all []recordEpoch) {
 		}
 		header.forEachBatch(e.data, func(b batch.Batch) {
 			for o := b.BaseOffset(); o < b.NextOffset(); o++ {
-				all = append(all, recordEpoch{o, b.LeaderEpoch()})
+				all = append(all, recordEpoch{offset: o, epoch: b.LeaderEpoch()})
 			}
 		})
 	}
@@ -44,6 +44,8 @@ func (g *simGroup) checkEpochs(h *simReplica) {
 	}
 	current, end := int32(h.term), h.p.HighWatermark()
 	epochEnd := func(epoch int32) (int32, int64) { return EpochEnd(h.p.Epochs(), epoch, current, end) }
+
+	// An epoch with records ends after its last record.
 	for epoch, last := range ends {
 		want := max(last, h.p.Start())
 		if epoch == current {
@@ -54,20 +56,27 @@ func (g *simGroup) checkEpochs(h *simReplica) {
 				epoch, got, at, epoch, want, h.p.Start(), end, h.p.Epochs())
 		}
 	}
+
+	// Every earlier epoch has an end, even without records.
 	for epoch := int32(0); epoch < current; epoch++ {
-		if got, at := epochEnd(epoch); got > epoch || got < 0 || at > end {
-			g.t.Fatalf("epoch %d: invalid result (%d, %d) for current epoch %d and log end %d",
-				epoch, got, at, current, end)
+		got, at := epochEnd(epoch)
+		if got < 0 || got > epoch {
+			g.t.Fatalf("EpochEnd(%d) returned epoch %d, want 0 to %d", epoch, got, epoch)
+		}
+		if at > end {
+			g.t.Fatalf("epoch %d ends at offset %d, want at most the log end %d", epoch, at, end)
 		}
 	}
+
 	for _, epoch := range []int32{-1, current + 1, current + 100} {
 		if got, at := epochEnd(epoch); got != -1 || at != -1 {
 			g.t.Fatalf("unknown epoch %d: got (%d, %d), want (-1, -1)", epoch, got, at)
 		}
 	}
+
 	for _, r := range all {
 		if got := EpochOf(h.p.Epochs(), r.offset); r.offset >= h.p.Start() && got != r.epoch {
-			g.t.Fatalf("offset %d: want epoch %d, got %d", r.offset, r.epoch, got)
+			g.t.Fatalf("EpochOf(%d) = %d, want %d", r.offset, got, r.epoch)
 		}
 	}
 }
@@ -81,6 +90,7 @@ func TestEpochsAgreeWithTheLog(t *testing.T) {
 			w.step()
 			w.checkEpochs(w.replicas[uniformByte.Draw(t, "replica")%len(w.replicas)])
 		}
+
 		for range 2 { // Trim the old records, then the entire log.
 			h := w.heal()
 			w.checkEpochs(h)
@@ -94,29 +104,34 @@ func TestEpochsAgreeWithTheLog(t *testing.T) {
 
 // The expected results match Kafka's LeaderEpochFileCache.
 func TestEpochEnd(t *testing.T) {
-	epochs := []Epoch{{3, 100}, {5, 150}}
-	for _, c := range []struct {
+	const logEnd = 200
+	epochs := []Epoch{{Epoch: 3, Start: 100}, {Epoch: 5, Start: 150}}
+	for name, c := range map[string]struct {
 		requested, current int32
 		epochs             []Epoch
-		epoch              int32
-		offset             int64
+		wantEpoch          int32
+		wantOffset         int64
 	}{
-		{requested: 1, current: 5, epochs: epochs, epoch: 1, offset: 100},  // its records were trimmed
-		{requested: 3, current: 5, epochs: epochs, epoch: 3, offset: 150},  //
-		{requested: 4, current: 5, epochs: epochs, epoch: 3, offset: 150},  // it had no records
-		{requested: 5, current: 5, epochs: epochs, epoch: 5, offset: 200},  //
-		{requested: 5, current: 9, epochs: epochs, epoch: 5, offset: 200},  // the leader has no records yet
-		{requested: 7, current: 9, epochs: epochs, epoch: 5, offset: 200},  //
-		{requested: 9, current: 9, epochs: epochs, epoch: 9, offset: 200},  //
-		{requested: 10, current: 9, epochs: epochs, epoch: -1, offset: -1}, // newer than the leader
-		{requested: -1, current: 9, epochs: epochs, epoch: -1, offset: -1}, // no epoch
-		{requested: 2, current: 9, epochs: nil, epoch: 2, offset: 200},     // no records at all
-		{requested: 0, current: 9, epochs: epochs, epoch: 0, offset: 100},  //
-		{requested: 10, current: 9, epochs: nil, epoch: -1, offset: -1},    //
+		"trimmed epoch":           {requested: 1, current: 5, epochs: epochs, wantEpoch: 1, wantOffset: 100},
+		"epoch zero":              {requested: 0, current: 9, epochs: epochs, wantEpoch: 0, wantOffset: 100},
+		"earlier epoch":           {requested: 3, current: 5, epochs: epochs, wantEpoch: 3, wantOffset: 150},
+		"epoch without records":   {requested: 4, current: 5, epochs: epochs, wantEpoch: 3, wantOffset: 150},
+		"current epoch":           {requested: 5, current: 5, epochs: epochs, wantEpoch: 5, wantOffset: logEnd},
+		"last epoch with records": {requested: 5, current: 9, epochs: epochs, wantEpoch: 5, wantOffset: logEnd},
+		"after the last record":   {requested: 7, current: 9, epochs: epochs, wantEpoch: 5, wantOffset: logEnd},
+		"empty current epoch":     {requested: 9, current: 9, epochs: epochs, wantEpoch: 9, wantOffset: logEnd},
+		"future epoch":            {requested: 10, current: 9, epochs: epochs, wantEpoch: -1, wantOffset: -1},
+		"no epoch":                {requested: -1, current: 9, epochs: epochs, wantEpoch: -1, wantOffset: -1},
+		"empty log":               {requested: 2, current: 9, wantEpoch: 2, wantOffset: logEnd},
+		"empty log, future epoch": {requested: 10, current: 9, wantEpoch: -1, wantOffset: -1},
 	} {
-		if epoch, offset := EpochEnd(c.epochs, c.requested, c.current, 200); epoch != c.epoch || offset != c.offset {
-			t.Errorf("epoch %d at epoch %d of %v: (%d, %d), want (%d, %d)",
-				c.requested, c.current, c.epochs, epoch, offset, c.epoch, c.offset)
+		epoch, offset := EpochEnd(c.epochs, c.requested, c.current, logEnd)
+
+		if epoch != c.wantEpoch {
+			t.Errorf("%s: epoch = %v, want %v", name, epoch, c.wantEpoch)
+		}
+		if offset != c.wantOffset {
+			t.Errorf("%s: end offset = %v, want %v", name, offset, c.wantOffset)
 		}
 	}
 }

@@ -6,7 +6,8 @@ import (
 	"github.com/troupe-mq/troupe/protocol/batch"
 )
 
-// newCoarseLog returns a log whose first segment has the offsets [0, 3), which are one minute apart. Two are expired.
+// newCoarseLog returns a log whose first segment has the offsets [0, 3), which are one minute
+// apart. Two are expired.
 func newCoarseLog(t *testing.T) *agingLog {
 	l := newAgingLog(t, map[string]string{"segment.ms": "60000"})
 	for i := range int64(4) {
@@ -23,16 +24,20 @@ func TestPlanExpirySearch(t *testing.T) {
 		change func(*agingLog)
 		want   bool
 	}{
-		"small segment.ms":    {func(*agingLog) {}, true},
-		"small segment.bytes": {func(l *agingLog) { l.policy.SegmentMS, l.policy.SegmentBytes = dayMS, 100 }, true},
-		"large segments":      {func(l *agingLog) { l.policy.SegmentMS = dayMS }, false},
-		"nothing expired":     {func(l *agingLog) { l.now -= 2 * minuteMS }, false},
-		"unknown time":        {func(l *agingLog) { l.now = 0 }, false},
-		"no deletion":         {func(l *agingLog) { l.policy.Delete = false }, false},
-		"missing timestamp":   {func(l *agingLog) { l.put(1, 0, -1); l.restart() }, false},
+		"small segment.ms": {change: func(*agingLog) {}, want: true},
+		"small segment.bytes": {
+			change: func(l *agingLog) { l.policy.SegmentMS, l.policy.SegmentBytes = dayMS, 100 },
+			want:   true,
+		},
+		"large segments":    {change: func(l *agingLog) { l.policy.SegmentMS = dayMS }, want: false},
+		"nothing expired":   {change: func(l *agingLog) { l.now -= 2 * minuteMS }, want: false},
+		"unknown time":      {change: func(l *agingLog) { l.now = 0 }, want: false},
+		"no deletion":       {change: func(l *agingLog) { l.policy.Delete = false }, want: false},
+		"missing timestamp": {change: func(l *agingLog) { l.put(1, 0, -1); l.restart() }, want: false},
 	} {
 		l := newCoarseLog(t)
 		c.change(l)
+
 		if _, due := l.p.PlanExpirySearch(l.policy, l.now); due != c.want {
 			t.Errorf("%s: due = %v, want %v", name, due, c.want)
 		}
@@ -44,17 +49,21 @@ func TestExpirySearchResultObeysLimits(t *testing.T) {
 		change func(*agingLog)
 		want   int64
 	}{
-		"unchanged":        {func(*agingLog) {}, 2},
-		"longer retention": {func(l *agingLog) { l.policy.RetentionMS++ }, 0},
-		"no limit":         {func(l *agingLog) { l.policy.RetentionMS = -1 }, 0},
-		"no deletion":      {func(l *agingLog) { l.policy.Delete = false }, 0},
-		"mirror": {func(l *agingLog) {
-			l.p.imports = ImportState{End: 4, Cursor: ImportCursor{Retain: true, SourceStart: 1}}
-		}, 1},
+		"unchanged":        {change: func(*agingLog) {}, want: 2},
+		"longer retention": {change: func(l *agingLog) { l.policy.RetentionMS++ }, want: 0},
+		"no limit":         {change: func(l *agingLog) { l.policy.RetentionMS = -1 }, want: 0},
+		"no deletion":      {change: func(l *agingLog) { l.policy.Delete = false }, want: 0},
+		"mirror": {
+			change: func(l *agingLog) {
+				l.p.imports = ImportState{End: 4, Cursor: ImportCursor{Retain: true, SourceStart: 1}}
+			},
+			want: 1,
+		},
 	} {
 		l := newCoarseLog(t)
 		expired, _ := l.p.PlanExpirySearch(l.policy, l.now)
 		expired.To = 2
+
 		c.change(l)
 		if got := l.p.RetentionStartOffsetWith(l.policy, l.now, expired); got != c.want {
 			t.Errorf("%s: start offset = %d, want %d", name, got, c.want)
@@ -79,6 +88,7 @@ func TestExpirySearchExcludesCompactedBatchWithoutTimestamp(t *testing.T) {
 	if !due {
 		t.Fatal("no search is due before the compaction")
 	}
+
 	plan, due := l.p.PlanCompaction(l.policy, l.now)
 	if !due {
 		t.Fatal("no compaction is due")

@@ -4,6 +4,9 @@ import (
 	"bytes"
 	"encoding/binary"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/protocol/batch"
 )
 
@@ -74,7 +77,8 @@ func (s *singleReplica) becomeLeader(term uint64) {
 func (s *singleReplica) append(data []byte) {
 	s.t.Helper()
 	data = bytes.Clone(data)
-	s.log, s.terms = append(s.log, data), append(s.terms, s.term)
+	s.log = append(s.log, data)
+	s.terms = append(s.terms, s.term)
 	if err := s.p.Append(uint64(len(s.log)), s.term, data); err != nil {
 		s.t.Fatal(err)
 	}
@@ -106,7 +110,7 @@ func (s *singleReplica) stage(b batchSpec) Staged {
 	s.t.Helper()
 	at, err := s.p.Stage(b.batch(), StageOptions{AppendTime: -1})
 	if err != nil {
-		s.t.Fatalf("%+v: %v", b, err)
+		s.t.Fatalf("stage batch %+v: %v", b, err)
 	}
 	return at
 }
@@ -118,4 +122,30 @@ func (s *singleReplica) commit(b batchSpec) Staged {
 	s.propose()
 	s.apply()
 	return at
+}
+
+// phases are the points in an entry's life at which a leader's decisions must be the same. See
+// advanceTo.
+var phases = []string{"staged", "in the log", "committed", "restored"}
+
+// isKafkaError reports whether err has the Kafka error code want. A nil want matches only success.
+func isKafkaError(err *protocol.Error, want *kerr.Error) bool {
+	if want == nil {
+		return err == nil
+	}
+	return err != nil && err.Kafka == want
+}
+
+// restoredCopy restores a new partition from p's snapshot, and checks that its snapshot is equal.
+func restoredCopy(t tester, p *Partition) *Partition {
+	t.Helper()
+	restored := New(Limits{})
+	if err := restored.Restore(p.Snapshot()); err != nil {
+		t.Fatalf("restore a snapshot: %v", err)
+	}
+
+	if got, want := restored.Snapshot(), p.Snapshot(); !bytes.Equal(got, want) {
+		t.Fatalf("snapshot after a restore = %x, want %x", got, want)
+	}
+	return restored
 }

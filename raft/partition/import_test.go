@@ -27,14 +27,17 @@ func (s *singleReplica) commitImport(r ImportRequest) {
 	if err != nil {
 		s.t.Fatal(err)
 	}
-	if n := s.propose(); n == 0 || position != n-1 {
-		s.t.Fatalf("position = %d with %d entries", position, n)
+	entries := s.propose()
+	if entries == 0 {
+		s.t.Fatal("the import staged no entries")
+	}
+	if position != entries-1 {
+		s.t.Fatalf("import position = %d, want that of the last entry, %d", position, entries-1)
 	}
 	s.apply()
-	restored := New(Limits{})
-	if err := restored.Restore(s.p.Snapshot()); err != nil || restored.imports != s.p.imports ||
-		!bytes.Equal(restored.Snapshot(), s.p.Snapshot()) {
-		s.t.Fatalf("restored %+v, %v; want %+v", restored.imports, err, s.p.imports)
+
+	if got := restoredCopy(s.t, s.p).imports; got != s.p.imports {
+		s.t.Fatalf("restored import state = %+v, want %+v", got, s.p.imports)
 	}
 }
 
@@ -42,12 +45,23 @@ func TestImportPreservesOffsetsAndBytes(t *testing.T) {
 	s := newSingleReplica(t, Limits{})
 	first := batchSpec{producer: 3, seq: 40, records: 5, time: 9}.storedAt(100)
 	second := batchSpec{producer: 3, seq: 7, time: 8}.storedAt(1 << 33)
+
 	s.commitImport(ImportRequest{LogStart: 102, Batches: slices.Concat(first, second), End: 1<<33 + 10})
-	if s.p.Start() != 102 || s.p.HighWatermark() != 1<<33+10 || s.p.segments.hasUntimedRecords() {
-		t.Fatalf("log range [%d, %d), segments %+v", s.p.Start(), s.p.HighWatermark(), s.p.segments)
+
+	if got := s.p.Start(); got != 102 {
+		t.Fatalf("log start = %v, want 102", got)
 	}
+	if got, want := s.p.HighWatermark(), int64(1<<33+10); got != want {
+		t.Fatalf("high watermark = %d, want %d", got, want)
+	}
+	if s.p.segments.hasUntimedRecords() {
+		t.Fatalf("segments %+v have records without timestamps, want none", s.p.segments)
+	}
+
+	// Only the leader epoch changes.
 	for _, b := range [][]byte{first, second} {
-		if batch.Batch(b).SetLeaderEpoch(1); !bytes.Contains(s.log[len(s.log)-1], b) {
+		batch.Batch(b).SetLeaderEpoch(1)
+		if !bytes.Contains(s.log[len(s.log)-1], b) {
 			t.Errorf("batch at offset %d is not in the log", batch.Batch(b).BaseOffset())
 		}
 	}
@@ -57,6 +71,7 @@ func TestImportRejectionsStageNothing(t *testing.T) {
 	s := newSingleReplica(t, Limits{})
 	wide := batchSpec{producer: -1, records: 5}
 	s.commitImport(ImportRequest{Session: 2, Batches: wide.storedAt(0)})
+
 	for name, r := range map[string]ImportRequest{
 		"old session":  {Session: 1, Expected: 5, Batches: wide.storedAt(5)},
 		"wrong end":    {Session: 2, Expected: 4, Batches: wide.storedAt(5)},
@@ -65,8 +80,14 @@ func TestImportRejectionsStageNothing(t *testing.T) {
 		"truncated":    {Session: 2, Expected: 5, Batches: wide.storedAt(5)[:70]},
 		"huge gap":     {Session: 2, Expected: 5, Batches: wide.storedAt(1 << 60)},
 	} {
-		if _, err := s.p.StageImport(r, 1); err == nil || s.propose() != 0 {
-			t.Errorf("%s: staged entries, error %v", name, err)
+		_, err := s.p.StageImport(r, 1)
+
+		if err == nil {
+			t.Errorf("%s: StageImport succeeded, want an error", name)
+		}
+		entries := s.propose()
+		if entries != 0 {
+			t.Errorf("%s: staged entries = %v, want 0", name, entries)
 		}
 	}
 }
@@ -77,35 +98,49 @@ func TestImportExcludesClientWrites(t *testing.T) {
 	s.p.StageImport(ImportRequest{Session: 1}, 1)
 	s.propose()
 	s.becomeLeader(2) // The entry is not applied yet.
+
 	if _, err := s.p.Stage(plainBatch("v").batch(), StageOptions{}); err != ErrReadOnly {
-		t.Errorf("Stage: %v", err)
+		t.Errorf("Stage during an import: got %v, want %v", err, ErrReadOnly)
 	}
 	if _, err := s.p.StageMarker(batch.Marker{ProducerID: 1}, 1, 0, 1); err != ErrReadOnlyMarker {
-		t.Errorf("StageMarker: %v", err)
+		t.Errorf("StageMarker during an import: got %v, want %v", err, ErrReadOnlyMarker)
 	}
+
+	// Promotion permits client writes, and repeating it does not abort their transactions.
 	s.commitImport(ImportRequest{Promote: true})
 	s.commit(batchSpec{producer: 1, transactional: true})
 	s.commitImport(ImportRequest{Promote: true})
-	if got := s.p.imports; got.Base != 1 || got.End != 1 || s.p.OpenTransactions() != 1 {
-		t.Errorf("after a repeated promotion: %+v, %d open transactions", got, s.p.OpenTransactions())
+	if s.p.imports.Base != 1 {
+		t.Errorf("import base = %v, want 1", s.p.imports.Base)
 	}
+	if s.p.imports.End != 1 {
+		t.Errorf("import end = %v, want 1", s.p.imports.End)
+	}
+	if got := s.p.OpenTransactions(); got != 1 {
+		t.Errorf("open transactions after a repeated promotion = %v, want 1", got)
+	}
+
 	if _, err := s.p.StageImport(ImportRequest{Session: 1}, 1); err != ErrImportEnded {
-		t.Errorf("late import: %v", err)
+		t.Errorf("late import: got %v, want %v", err, ErrImportEnded)
 	}
 }
 
 func TestImportWaitsForLocalTransactions(t *testing.T) {
 	s := newSingleReplica(t, Limits{})
 	s.commit(batchSpec{producer: 1, transactional: true})
+
 	if _, err := s.p.StageImport(ImportRequest{Session: 1}, 1); err != errImportOpenTransactions {
-		t.Fatalf("import with an open transaction: %v", err)
+		t.Fatalf("import with an open transaction: got %v, want %v", err, errImportOpenTransactions)
 	}
+
 	if _, err := s.p.StageMarker(batch.Marker{ProducerID: 1, Commit: true}, 1, 0, 1); err != nil {
 		t.Fatal(err)
 	}
-	if s.commitImport(ImportRequest{}); s.p.imports.Base != 2 {
+	s.commitImport(ImportRequest{})
+	if s.p.imports.Base != 2 {
 		t.Errorf("the import begins at offset %d, want 2", s.p.imports.Base)
 	}
+
 	s.commitImport(ImportRequest{Batches: batchSpec{producer: 1, transactional: true}.storedAt(2)})
 	s.commitImport(ImportRequest{Session: 2}) // Imported transactions do not delay a session.
 }
@@ -114,15 +149,24 @@ func TestImportWaitsForLocalTransactions(t *testing.T) {
 // duplicates.
 func TestPromotionPreventsProducerIDCollision(t *testing.T) {
 	s := newSingleReplica(t, Limits{})
+
 	s.commitImport(ImportRequest{Promote: true, Batches: slices.Concat(
 		batchSpec{producer: 0}.storedAt(0),
 		batchSpec{producer: 1, epoch: 9, transactional: true}.storedAt(1),
 		batchSpec{marker: &batch.Marker{ProducerID: 1, ProducerEpoch: 9, CoordinatorEpoch: 50}}.storedAt(2),
 		batchSpec{producer: 2, transactional: true}.storedAt(3),
 	)})
-	if s.p.Producers() != 0 || s.p.LastStable() != 5 || len(s.p.Aborted()) != 2 {
-		t.Fatalf("%d producers, last stable offset %d, aborted %v", s.p.Producers(), s.p.LastStable(), s.p.Aborted())
+	if got := s.p.Producers(); got != 0 {
+		t.Fatalf("producers after the promotion = %v, want 0", got)
 	}
+	if got := s.p.LastStable(); got != 5 {
+		t.Fatalf("last stable offset = %v, want 5", got)
+	}
+	if got := len(s.p.Aborted()); got != 2 {
+		t.Fatalf("aborted transactions = %v, want 2", got)
+	}
+
+	// Local producers reuse the IDs of the source.
 	for id := range int64(3) {
 		if at := s.commit(batchSpec{producer: id, transactional: id > 0}); at.BaseOffset != 5+id {
 			t.Errorf("producer %d: offset %d, want %d", id, at.BaseOffset, 5+id)
@@ -140,17 +184,29 @@ func TestPromotionResumesAfterAnyPrefix(t *testing.T) {
 			batchSpec{producer: 1, transactional: true}.storedAt(0),
 			batchSpec{producer: 2, transactional: true}.storedAt(1),
 		)})
+
+		// The leader changes after only some entries of the promotion are in the log.
 		s.p.StageImport(ImportRequest{Session: 1, Promote: true}, 1)
 		for _, entry := range s.p.TakeStagedEntries()[:committed] {
 			s.append(entry)
 		}
 		s.becomeLeader(2)
 		if _, err := s.p.StageImport(ImportRequest{Session: 1}, 1); s.p.End() > 2 && err != ErrImportEnded {
-			t.Errorf("%d entries: import after an abort marker: %v", committed, err)
+			t.Errorf("%d entries: import after an abort marker: got %v, want %v", committed, err, ErrImportEnded)
 		}
+
 		s.commitImport(ImportRequest{Promote: true})
-		if got := s.p.imports; !got.Promoted(1) || got.End != 2 || got.Aborted != 2 || s.p.LastStable() != 4 {
-			t.Errorf("%d entries: %+v, last stable offset %d", committed, got, s.p.LastStable())
+		if !s.p.imports.Promoted(1) {
+			t.Errorf("%d entries: import state = %+v, want session 1 to be promoted", committed, s.p.imports)
+		}
+		if s.p.imports.End != 2 {
+			t.Errorf("%d entries: import end = %v, want 2", committed, s.p.imports.End)
+		}
+		if s.p.imports.Aborted != 2 {
+			t.Errorf("%d entries: aborted transactions = %v, want 2", committed, s.p.imports.Aborted)
+		}
+		if got := s.p.LastStable(); got != 4 {
+			t.Errorf("%d entries: last stable offset = %v, want 4", committed, got)
 		}
 	}
 }
@@ -159,43 +215,72 @@ func TestPromotionResumesAfterAnyPrefix(t *testing.T) {
 // partition.
 func TestImportLogStart(t *testing.T) {
 	s := newSingleReplica(t, Limits{})
+
 	s.commitImport(ImportRequest{LogStart: 10})
 	s.commitImport(ImportRequest{Batches: batchSpec{producer: -1, records: 5}.storedAt(10)})
-	if s.commitImport(ImportRequest{LogStart: 12}); s.p.Start() != 12 {
-		t.Errorf("idle log starts at %d, want 12", s.p.Start())
+	s.commitImport(ImportRequest{LogStart: 12})
+	if got := s.p.Start(); got != 12 {
+		t.Errorf("start of the idle log = %v, want 12", got)
 	}
+
+	// The log start stops at the end of the copied records.
 	s.commitImport(ImportRequest{LogStart: 99})
 	s.becomeLeader(2)
-	if s.commitImport(ImportRequest{Batches: plainBatch("v").storedAt(15)}); s.p.Start() != 15 || s.p.End() != 16 {
-		t.Errorf("log range [%d, %d), want [15, 16)", s.p.Start(), s.p.End())
+	s.commitImport(ImportRequest{Batches: plainBatch("v").storedAt(15)})
+	if got := s.p.Start(); got != 15 {
+		t.Errorf("log start = %v, want 15", got)
+	}
+	if got := s.p.End(); got != 16 {
+		t.Errorf("log end = %v, want 16", got)
 	}
 }
 
 func TestImportIgnoresCompactedTransactions(t *testing.T) {
 	s := newSingleReplica(t, Limits{})
 	marker := batchSpec{marker: &batch.Marker{ProducerID: 2}}
+
 	s.commitImport(ImportRequest{Batches: slices.Concat(
 		[]byte(batchSpec{producer: 1, transactional: true}.batch().WithoutRecords()),
 		marker.storedAt(4),
 		[]byte(batch.Batch(marker.storedAt(6)).WithoutRecords()),
 	)})
-	if s.p.LastStable() != 7 || s.p.Producers() != 0 {
-		t.Errorf("last stable offset %d, %d producers", s.p.LastStable(), s.p.Producers())
+
+	if got := s.p.LastStable(); got != 7 {
+		t.Errorf("last stable offset = %v, want 7", got)
+	}
+	if got := s.p.Producers(); got != 0 {
+		t.Errorf("producers = %v, want 0", got)
 	}
 }
 
 func TestImportRestartDiscardsRecordsAndTransactions(t *testing.T) {
 	s := newSingleReplica(t, Limits{})
 	s.commitImport(ImportRequest{Batches: batchSpec{producer: 1, transactional: true}.storedAt(0)})
+
 	s.commitImport(ImportRequest{Restart: true, LogStart: 12, Batches: slices.Concat(
 		batchSpec{producer: -1, records: 5}.storedAt(10),
 		batchSpec{producer: 2, transactional: true}.storedAt(15),
 	)})
-	if s.p.Start() != 12 || s.p.HighWatermark() != 16 || s.p.LastStable() != 15 || s.p.OpenTransactions() != 1 {
-		t.Errorf("log range [%d, %d), last stable offset %d", s.p.Start(), s.p.HighWatermark(), s.p.LastStable())
+	if got := s.p.Start(); got != 12 {
+		t.Errorf("log start = %v, want 12", got)
 	}
-	if s.commitImport(ImportRequest{Restart: true, LogStart: 3}); s.p.Start() != 12 || s.p.HighWatermark() != 16 {
-		t.Errorf("a restart below the log end changed the range to [%d, %d)", s.p.Start(), s.p.HighWatermark())
+	if got := s.p.HighWatermark(); got != 16 {
+		t.Errorf("high watermark = %v, want 16", got)
+	}
+	if got := s.p.LastStable(); got != 15 {
+		t.Errorf("last stable offset = %v, want 15", got)
+	}
+	if got := s.p.OpenTransactions(); got != 1 {
+		t.Errorf("open transactions = %v, want 1", got)
+	}
+
+	// A restart below the log end has no effect.
+	s.commitImport(ImportRequest{Restart: true, LogStart: 3})
+	if got := s.p.Start(); got != 12 {
+		t.Errorf("log start after the second restart = %v, want 12", got)
+	}
+	if got := s.p.HighWatermark(); got != 16 {
+		t.Errorf("high watermark after the second restart = %v, want 16", got)
 	}
 }
 
@@ -206,19 +291,28 @@ func TestRetentionSparesRecordsOfTheSource(t *testing.T) {
 		b := batchSpec{producer: -1, time: 10 * (offset + 1), value: strings.Repeat("x", minSegmentBytes)}
 		s.commitImport(ImportRequest{Batches: b.storedAt(offset), Cursor: ImportCursor{Retain: true, SourceStart: 1}})
 	}
+
 	expect := func(now, want int64) {
 		t.Helper()
 		if got := s.p.RetentionStartOffset(policy, now); got != want {
 			t.Errorf("at time %d: got log start %d, want %d", now, got, want)
 		}
 	}
+
+	// During the import, retention stops at the source's log start.
 	expect(105, 0)
 	expect(1000, 1)
+
 	remote := s.p.PlanTiering(TierPolicy{}, 1000)
 	remote.Manifest = remotelog.Manifest{{End: 5, MaxTimestamp: 50}}
-	if got, err := remote.RetentionStartOffset(policy, 1000, nil); got != 1 || err != nil {
-		t.Errorf("remote log start %d, %v; want 1", got, err)
+	start, err := remote.RetentionStartOffset(policy, 1000, nil)
+	if err != nil {
+		t.Fatalf("remote retention: %v", err)
 	}
+	if start != 1 {
+		t.Errorf("remote log start = %v, want 1", start)
+	}
+
 	s.commitImport(ImportRequest{Promote: true})
 	expect(141, 1) // The source's segment can contain the times 20 to 45.
 	expect(146, 2)

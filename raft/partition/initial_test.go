@@ -15,9 +15,20 @@ func TestInitialLogSnapshot(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		got := [...]int64{p.Start(), p.LocalStart(), p.LastStable(), p.Remote().Manifest.End(), p.Remote().Cleared}
-		if want := [...]int64{l.Start, end, end, l.Remote.End(), l.Cleared}; got != want {
-			t.Errorf("start, local start, last stable, remote end and cleared = %v, want %v", got, want)
+		if got := p.Start(); got != l.Start {
+			t.Errorf("log from %d: start = %v, want %v", l.Start, got, l.Start)
+		}
+		if got := p.LocalStart(); got != end {
+			t.Errorf("log from %d: local start = %v, want %v", l.Start, got, end)
+		}
+		if got := p.LastStable(); got != end {
+			t.Errorf("log from %d: last stable offset = %v, want %v", l.Start, got, end)
+		}
+		if got := p.Remote().Manifest.End(); got != l.Remote.End() {
+			t.Errorf("log from %d: remote end = %v, want %v", l.Start, got, l.Remote.End())
+		}
+		if got := p.Remote().Cleared; got != l.Cleared {
+			t.Errorf("log from %d: cleared = %v, want %v", l.Start, got, l.Cleared)
 		}
 		if _, offset := EpochEnd(p.Epochs(), oldEpoch, newEpoch, end); offset != end {
 			t.Errorf("an epoch of the lost log ends at %d, want %d", offset, end)

@@ -3,6 +3,7 @@ package partition
 import (
 	"bytes"
 	"encoding/binary"
+	"slices"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -27,30 +28,49 @@ func TestStageRejectsInvalidBatches(t *testing.T) {
 	control := withAttributes(newBatch(), 0x30)
 	control.SetProducer(7, 0, -1)
 	huge := batch.Build([]batch.Record{{Value: make([]byte, MaxBatchBytes)}})
+
 	for name, test := range map[string]struct {
 		batches []byte
 		want    *kerr.Error
 	}{
-		"transactional without producer": {withAttributes(newBatch(), 0x10), kerr.InvalidTxnState},
-		"control without producer":       {withAttributes(newBatch(), 0x30), kerr.InvalidTxnState},
-		"non-marker control batch":       {control, kerr.InvalidRecord},
-		"oversized batch":                {huge, kerr.MessageTooLarge},
-		"oversized request": {bytes.Repeat(
-			batch.Build([]batch.Record{{Value: make([]byte, MaxBatchBytes/2)}}), 2), kerr.MessageTooLarge},
-		"plain then transactional batch": {append(newBatch(), transactional...), kerr.InvalidRecord},
-		"nothing":                        {nil, kerr.InvalidRecord},
+		"transactional without producer": {
+			batches: withAttributes(newBatch(), 0x10),
+			want:    kerr.InvalidTxnState,
+		},
+		"control without producer": {batches: withAttributes(newBatch(), 0x30), want: kerr.InvalidTxnState},
+		"non-marker control batch": {batches: control, want: kerr.InvalidRecord},
+		"oversized batch":          {batches: huge, want: kerr.MessageTooLarge},
+		"oversized request": {
+			batches: bytes.Repeat(
+				batch.Build([]batch.Record{{Value: make([]byte, MaxBatchBytes/2)}}), 2),
+			want: kerr.MessageTooLarge,
+		},
+		"plain then transactional batch": {
+			batches: append(newBatch(), transactional...),
+			want:    kerr.InvalidRecord,
+		},
+		"nothing": {batches: nil, want: kerr.InvalidRecord},
 	} {
-		if _, err := s.p.Stage(test.batches, StageOptions{AppendTime: -1}); err == nil || err.Kafka != test.want {
-			t.Errorf("%s: %v, want %v", name, err, test.want)
+		_, err := s.p.Stage(test.batches, StageOptions{AppendTime: -1})
+		if !isKafkaError(err, test.want) {
+			t.Errorf("%s: got error %v, want %v", name, err, test.want)
 		}
 	}
+
 	if entries := s.p.TakeStagedEntries(); len(entries) > 0 {
-		t.Fatalf("%d entries were staged", len(entries))
+		t.Fatalf("%d entries were staged, want 0", len(entries))
 	}
+
+	// A batch just below the limit is accepted, and the rejections have consumed no offsets.
 	full := batch.Build([]batch.Record{{Value: make([]byte, MaxBatchBytes-len(newBatch())-16)}})
-	if at, err := s.p.Stage(full, StageOptions{AppendTime: -1}); err != nil || at.BaseOffset != 0 {
+	at, err := s.p.Stage(full, StageOptions{AppendTime: -1})
+	if err != nil {
 		t.Fatalf("batch of %d bytes (limit %d) was rejected: %v", len(full), MaxBatchBytes, err)
 	}
+	if at.BaseOffset != 0 {
+		t.Fatalf("offset of the first accepted batch = %v, want 0", at.BaseOffset)
+	}
+
 	if _, err := s.p.StageEntry(make([]byte, MaxBatchBytes+HeaderBytes+1)); err == nil {
 		t.Fatal("oversized compaction entry was accepted")
 	}
@@ -81,6 +101,7 @@ func TestCompactorRetainsUnreadableBatches(t *testing.T) {
 		keyed(0, "a", "old"), keyed(1, "b", "kept"), newUnreadableBatch(2, []byte("no gzip")),
 		newUnreadableBatch(3, append(half.Payload(), "and more"...)), keyed(4, "a", "new"),
 	}
+
 	s := NewCompactor(CompactionPlan{Upto: 5, Tombstones: -1}, 1<<20)
 	for _, b := range all {
 		if err := s.indexDirtyBatch(b); err != nil {
@@ -92,13 +113,14 @@ func TestCompactorRetainsUnreadableBatches(t *testing.T) {
 			t.Fatalf("compact batch %d: %v", b.BaseOffset(), err)
 		}
 	}
+
 	var retained []int64
 	for rest := Payload(s.Finish()[0]); len(rest) > 0; {
 		b, after, _ := batch.Next(rest)
-		retained, rest = append(retained, b.BaseOffset()), after
+		retained = append(retained, b.BaseOffset())
+		rest = after
 	}
-	if want := []int64{1, 2, 3, 4}; len(retained) != len(want) || retained[0] != 1 || retained[1] != 2 ||
-		retained[2] != 3 || retained[3] != 4 {
+	if want := []int64{1, 2, 3, 4}; !slices.Equal(retained, want) {
 		t.Fatalf("got retained offsets %v, want %v", retained, want)
 	}
 }

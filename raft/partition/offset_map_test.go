@@ -16,45 +16,52 @@ func TestCompactionWithMoreKeysThanLimit(t *testing.T) {
 	s := newSingleReplica(t, Limits{Keys: 16})
 	policy := basePolicy
 	policy.Compact, policy.SegmentBytes = true, 1
+
 	rng := rand.New(rand.NewSource(1))
-	latest, live := map[string]string{}, int64(0)
-	produced, written := int64(0), int64(0)
+	latest := map[string]string{}
+	var live, produced, written int64 // bytes
+
 	for i := range rewritten * keys / perBatch {
 		all := make([]batch.Record, perBatch)
 		for j := range all {
 			key, value := fmt.Sprint("key ", rng.Intn(keys)), fmt.Sprint("value ", i, j)
-			all[j], latest[key] = batch.Record{Key: []byte(key), Value: []byte(value)}, value
+			all[j] = batch.Record{Key: []byte(key), Value: []byte(value)}
+			latest[key] = value
 		}
 		s.p.segments.targetBytes = 1
 		b := batch.Build(all)
 		s.commitBatch(b)
 		produced += int64(len(b))
 		live = max(live, int64(len(latest)*len(b)/perBatch))
+
 		if c, due := s.p.PlanCompaction(policy, 0); due {
 			for _, entry := range s.compact(c, 1000) {
 				written += int64(len(entry))
 				s.stageEntries([][]byte{entry})
 			}
 		}
+
 		if retained := s.p.bytesAfter(segment{next: s.p.start}); i*perBatch > 2*keys && retained > 4*live {
 			t.Fatalf("retained %d bytes after %d records, want at most 4x the %d live bytes",
 				retained, (i+1)*perBatch, live)
 		}
 	}
+
 	if written > 2*produced {
 		t.Errorf("compaction wrote %d bytes, want at most 2x the %d produced", written, produced)
 	}
+
 	seen := map[string]string{}
 	for _, r := range decodeRecords(t, s.visibleBatches()) {
 		seen[string(r.Key)] = string(r.Value)
 	}
 	if fmt.Sprint(seen) != fmt.Sprint(latest) {
-		t.Errorf("latest values differ: got %d keys, want %d", len(seen), len(latest))
+		t.Errorf("latest values = %v, want %v", seen, latest)
 	}
 }
 
-// keyedLog returns a log with a clean and a dirty record for each key, and a plan that holds 64 keys
-// in memory.
+// keyedLog returns a log with a clean and a dirty record for each key, and a plan that holds 64
+// keys in memory.
 func keyedLog(keys int64) (plan CompactionPlan, iterate BatchIterator, bytesRead *int64) {
 	plan = CompactionPlan{Dirty: keys, Upto: 2 * keys, Keys: 64}
 	log := make([]batch.Batch, plan.Upto)
@@ -103,33 +110,45 @@ func TestCompactionCostIsLinear(t *testing.T) {
 			return nil
 		}}
 		c.Scratch = scratch
+
 		if err := c.Scan(iterate); err != nil {
 			t.Fatal(err)
 		}
+
+		// The output consists of exactly the dirty records.
 		next := plan.Dirty
 		err := c.Write(iterate, func(entry []byte) error {
 			h, _, _ := ParseHeader(entry)
 			for rest := Payload(entry); h.Kind == KindRetained && len(rest) > 0; next++ {
 				var b batch.Batch
-				if b, rest, _ = batch.Next(rest); b.BaseOffset() != next {
+				b, rest, _ = batch.Next(rest)
+				if b.BaseOffset() != next {
 					t.Fatalf("%d keys: retained offset %d, want %d", keys, b.BaseOffset(), next)
 				}
 			}
 			return nil
 		})
-		if err != nil || next != plan.Upto {
-			t.Fatalf("%d keys: output ends at offset %d, want %d: %v", keys, next, plan.Upto, err)
+		if err != nil {
+			t.Fatalf("%d keys: Write: %v", keys, err)
 		}
+		if next != plan.Upto {
+			t.Fatalf("%d keys: end of the output = %v, want %v", keys, next, plan.Upto)
+		}
+
 		if *bytesRead > 2*plan.Bytes {
 			t.Errorf("%d keys: read %d bytes of a %d-byte log, want at most two passes", keys, *bytesRead, plan.Bytes)
 		}
+
+		// Keys that exceed the memory limit are written to the scratch file and read once.
 		want := plan.Upto * keyRefBytes
 		if keys <= int64(plan.Keys) {
 			want = 0
 		}
-		if int64(scratch.Len()) != want || scratch.bytesRead != want {
-			t.Errorf("%d keys: wrote %d and read %d scratch bytes, want %d",
-				keys, scratch.Len(), scratch.bytesRead, want)
+		if got := int64(scratch.Len()); got != want {
+			t.Errorf("%d keys: scratch bytes written = %v, want %v", keys, got, want)
+		}
+		if scratch.bytesRead != want {
+			t.Errorf("%d keys: scratch bytes read = %v, want %v", keys, scratch.bytesRead, want)
 		}
 	}
 }
@@ -141,11 +160,13 @@ func TestCompactionFailsOnScratchFaults(t *testing.T) {
 		c.Scratch = &testScratch{onWrite: onWrite}
 		return c.Scan(iterate)
 	}
+
 	for i := range keyRefBytes {
 		if err := scan(func(b []byte) error { b[i] ^= 1; return nil }); !errors.Is(err, errScratchCorrupt) {
 			t.Errorf("bit flip in byte %d: got error %v, want %v", i, err, errScratchCorrupt)
 		}
 	}
+
 	full := errors.New("disk full")
 	if err := scan(func([]byte) error { return full }); !errors.Is(err, full) {
 		t.Errorf("got error %v, want %v", err, full)
@@ -153,17 +174,26 @@ func TestCompactionFailsOnScratchFaults(t *testing.T) {
 }
 
 func TestSparseBitsetStaysSmallWithOffsetGaps(t *testing.T) {
-	s, bytes := sparseBitset{}, 0
+	s := sparseBitset{}
 	for i := range int64(1000) {
 		n := (i - 500) * 1_000_003
-		if s.add(n); !s.has(n) || s.has(n+1) || s.has(n+512) {
-			t.Fatalf("incorrect membership near %d", n)
+		s.add(n)
+
+		if !s.has(n) {
+			t.Fatalf("has(%d) = false after adding it", n)
+		}
+		for _, absent := range []int64{n + 1, n + 512} {
+			if s.has(absent) {
+				t.Fatalf("has(%d) = true after adding only %d", absent, n)
+			}
 		}
 	}
+
+	bytes := 0
 	for _, page := range s {
 		bytes += 8 * len(page)
 	}
 	if bytes > 128_000 {
-		t.Errorf("1,000 distant offsets use %d bytes", bytes)
+		t.Errorf("1,000 distant offsets use %d bytes, want at most 128,000", bytes)
 	}
 }

@@ -38,13 +38,12 @@ var basePolicy = Policy{
 func TestRetentionStartOffset(t *testing.T) {
 	size := newSegmentedReplica(t).p.segments.bytes / 11
 	for _, c := range []struct {
-		name        string
-		delete      bool
-		ms, bytes   int64
-		now         int64
-		want        int64
-		trim        int64
-		futureFirst bool
+		name      string
+		delete    bool
+		ms, bytes int64
+		now       int64
+		want      int64
+		trim      int64
 	}{
 		{name: "no limits", delete: true, ms: -1, bytes: -1, now: 1 << 40, want: 0},
 		{name: "the policy does not delete", ms: 1, bytes: 1, now: 1 << 40, want: 0},
@@ -67,6 +66,7 @@ func TestRetentionStartOffset(t *testing.T) {
 			}
 			policy := basePolicy
 			policy.Delete, policy.RetentionMS, policy.RetentionBytes = c.delete, c.ms, c.bytes
+
 			if got := s.p.RetentionStartOffset(policy, c.now); got != c.want {
 				t.Fatalf("got start offset %d, want %d", got, c.want)
 			}
@@ -81,14 +81,16 @@ func TestRetentionStopsAtUnexpiredSegment(t *testing.T) {
 		s.p.segments.targetBytes = 1
 		s.commitBatch(batch.Build([]batch.Record{{Timestamp: time, Value: fmt.Append(nil, i)}}))
 	}
+
 	policy := basePolicy
 	policy.Delete, policy.RetentionMS = true, 1000
 	if got := s.p.RetentionStartOffset(policy, 2000); got != 1 {
-		t.Fatalf("%d, want 1", got)
+		t.Fatalf("start offset before the trim = %d, want 1", got)
 	}
+
 	s.trim(2)
 	if got := s.p.RetentionStartOffset(policy, 2000); got != 4 {
-		t.Fatalf("%d, want 4", got)
+		t.Fatalf("start offset after the trim = %d, want 4", got)
 	}
 }
 
@@ -146,16 +148,21 @@ func TestPlanCompaction(t *testing.T) {
 				before := basePolicy
 				before.Compact, before.DirtyRatio, before.MinLagMS = true, 0, 1
 				at, ok := s.p.PlanCompaction(before, int64(c.clean)*100+2)
-				if !ok || at.Upto != int64(c.clean) {
-					t.Fatalf("setup failed: plan %+v", at)
+				if !ok {
+					t.Fatal("setup: the preceding compaction is not due")
+				}
+				if at.Upto != int64(c.clean) {
+					t.Fatalf("setup: end of the preceding compaction = %v, want %v", at.Upto, int64(c.clean))
 				}
 				s.stageEntries(s.compact(at, 1<<20))
 			}
+
 			policy := basePolicy
 			policy.Compact = true
 			if c.set != nil {
 				c.set(&policy)
 			}
+
 			got, ok := s.p.PlanCompaction(policy, c.now)
 			if !ok {
 				got.Upto = -1
@@ -172,10 +179,11 @@ func TestCompactionRollsWithinIndexSegment(t *testing.T) {
 	s := newSingleReplica(t, Limits{})
 	policy := basePolicy
 	policy.Compact, policy.SegmentMS = true, 100
+
 	for _, time := range []int64{0, 100, 101} {
 		s.commitBatch(batch.Build([]batch.Record{{Timestamp: time, Key: []byte("k")}}))
 		if _, due := s.p.PlanCompaction(policy, 1000); due != (time > 100) {
-			t.Fatalf("after a record with timestamp %d: due = %t", time, due)
+			t.Fatalf("after a record with timestamp %d: due = %t, want %t", time, due, time > 100)
 		}
 	}
 }
@@ -186,21 +194,25 @@ func TestCompactionThresholdExcludesTrimmedRecords(t *testing.T) {
 	policy := basePolicy
 	policy.Compact, policy.SegmentBytes = true, s.p.segments.closed[5].bytes
 	s.trim(7)
+
 	if c, due := s.p.PlanCompaction(policy, 1200); due {
 		t.Fatalf("got a compaction up to offset %d, want none", c.Upto)
 	}
 }
 
-// Compaction packs several segments into one entry, whose size must not count as remaining after each.
+// Compaction packs several segments into one entry, whose size must not count as remaining after
+// each.
 func TestSizeRetentionOfCompactedLog(t *testing.T) {
 	for _, batchesPerEntry := range []int64{1, 3, 11} {
 		s := newSegmentedReplica(t)
 		batchBytes := s.p.segments.closed[0].bytes
+
 		plan, due := s.p.PlanCompaction(eagerPolicy, 10_000)
 		if !due {
 			t.Fatal("no compaction is due")
 		}
 		s.stageEntries(s.compact(plan, HeaderBytes+int(batchesPerEntry*batchBytes)))
+
 		for want := int64(1); want <= 11; want++ {
 			policy := basePolicy
 			policy.Delete, policy.RetentionBytes = true, want*batchBytes
@@ -225,17 +237,25 @@ func TestTombstonesAreDueOnce(t *testing.T) {
 		}
 		s.stageEntries(s.compact(c, 1<<20))
 	}
+
 	clean(10_000)
 	if n := len(decodeRecords(t, s.visibleBatches())); n != 2 {
 		t.Fatalf("got %d records after the first compaction, want 2", n)
 	}
+
 	if _, ok := s.p.PlanCompaction(policy, 11_000); ok {
 		t.Fatal("compaction planned before the tombstone expired")
 	}
+
 	clean(11_001)
-	if left := decodeRecords(t, s.visibleBatches()); len(left) != 1 || string(left[0].Key) != "b" {
-		t.Fatalf("got records %v, want only key b", left)
+	left := decodeRecords(t, s.visibleBatches())
+	if got := len(left); got != 1 {
+		t.Fatalf("records after the second compaction = %v, want 1", got)
 	}
+	if string(left[0].Key) != "b" {
+		t.Fatalf("remaining key = %q, want b", left[0].Key)
+	}
+
 	if _, ok := s.p.PlanCompaction(policy, 99_000); ok {
 		t.Fatal("compaction planned without tombstones")
 	}
@@ -251,6 +271,7 @@ func TestTombstonesOfAnIdleLogAreDueTogether(t *testing.T) {
 		}
 		return ok
 	}
+
 	for i := range int64(10) {
 		s.commitBatch(batch.Build([]batch.Record{
 			{Key: fmt.Append(nil, "k", i)}, {Key: []byte("a"), Value: []byte("v")},
@@ -259,14 +280,19 @@ func TestTombstonesOfAnIdleLogAreDueTogether(t *testing.T) {
 			t.Fatal("no compaction due")
 		}
 	}
+
 	compactions := 0
 	for now := int64(900); now < 5000; now += 10 {
 		if clean(now) {
 			compactions++
 		}
 	}
-	if left := decodeRecords(t, s.visibleBatches()); compactions != 1 || len(left) != 1 {
-		t.Fatalf("got %d compactions and %d records, want 1 and 1", compactions, len(left))
+
+	if compactions != 1 {
+		t.Errorf("compactions of the idle log = %v, want 1", compactions)
+	}
+	if got := len(decodeRecords(t, s.visibleBatches())); got != 1 {
+		t.Errorf("remaining records = %v, want 1", got)
 	}
 }
 
@@ -274,6 +300,8 @@ func TestTombstonesOfAnIdleLogAreDueTogether(t *testing.T) {
 // the disk.
 func TestCompactionWriteAmplificationIsBounded(t *testing.T) {
 	const mib, record = 1 << 20, 100
+
+	// Simulate 128 MiB of retained records, followed by 10 GiB of dirty segments.
 	s := newSingleReplica(t, Limits{})
 	s.p.compaction.Upto, s.p.next = 1, 1
 	s.p.compaction.Retained = []RetainedEntry{{Bytes: 128 * mib}}
@@ -283,6 +311,7 @@ func TestCompactionWriteAmplificationIsBounded(t *testing.T) {
 		s.p.segments.addEntry(1, s.p.next-16*mib/record, s.p.next, 16*mib, segmentTimes{})
 		s.p.segments.limitDirtySegments(1)
 	}
+
 	policy := basePolicy
 	policy.Compact, policy.SegmentBytes = true, 16*mib
 	written := int64(0)
@@ -295,6 +324,7 @@ func TestCompactionWriteAmplificationIsBounded(t *testing.T) {
 		s.p.compaction.Upto, s.p.compaction.originalBytes = c.Upto, c.originalBytes
 		s.p.compaction.Retained = []RetainedEntry{{Bytes: c.Bytes}}
 	}
+
 	if written > 3*s.p.segments.bytes {
 		t.Errorf("compaction wrote %d MiB for a %d MiB log, want at most 3x", written/mib, s.p.segments.bytes/mib)
 	}
@@ -304,6 +334,7 @@ func TestCompactionWriteAmplificationIsBounded(t *testing.T) {
 func TestCompactedSegmentCountIsBounded(t *testing.T) {
 	s := newSingleReplica(t, Limits{})
 	s.p.segments.targetBytes = minSegmentBytes
+
 	for i := range 600 {
 		s.commitBatch(batch.Build([]batch.Record{
 			{Timestamp: int64(i), Key: fmt.Append(nil, i%7), Value: make([]byte, 32<<10)},
@@ -316,27 +347,44 @@ func TestCompactedSegmentCountIsBounded(t *testing.T) {
 			s.stageEntries(s.compact(c, 1<<20))
 		}
 	}
-	if n := len(s.p.segments.closed); n > maxSegments || s.p.segments.targetBytes != minSegmentBytes ||
-		len(s.p.compaction.passes) > maxCompactionPasses {
-		t.Fatalf("state grew to %d segments of %d bytes and %d passes",
-			n, s.p.segments.targetBytes, len(s.p.compaction.passes))
+
+	if n := len(s.p.segments.closed); n > maxSegments {
+		t.Errorf("got %d segments, want at most %d", n, maxSegments)
 	}
+	if s.p.segments.targetBytes != minSegmentBytes {
+		t.Errorf("segment size = %v, want %v", s.p.segments.targetBytes, minSegmentBytes)
+	}
+	if n := len(s.p.compaction.passes); n > maxCompactionPasses {
+		t.Errorf("got %d compaction passes, want at most %d", n, maxCompactionPasses)
+	}
+
 	if got := s.p.compaction.retainedBytesFrom(0); got > 8*(33<<10) {
-		t.Fatalf("retained %d bytes, too many for seven keys", got)
+		t.Fatalf("retained %d bytes, want at most %d for seven keys", got, 8*(33<<10))
 	}
 }
 
 func TestPolicyOf(t *testing.T) {
 	set := map[string]string{
-		"cleanup.policy": "compact, delete", "retention.ms": "5", "retention.bytes": "6", "segment.ms": "7",
-		"segment.bytes":         "8",
-		"min.compaction.lag.ms": "9", "max.compaction.lag.ms": "10", "delete.retention.ms": "11",
+		"cleanup.policy":            "compact, delete",
+		"retention.ms":              "5",
+		"retention.bytes":           "6",
+		"segment.ms":                "7",
+		"segment.bytes":             "8",
+		"min.compaction.lag.ms":     "9",
+		"max.compaction.lag.ms":     "10",
+		"delete.retention.ms":       "11",
 		"min.cleanable.dirty.ratio": "0.25",
 	}
+
 	values := configdef.StoredValues(configdef.Topic, set)
 	got := PolicyOf(func(name string) configdef.Value { return values[name] })
-	if want := (Policy{true, true, 5, 6, 7, 8, 9, 10, 11, 0.25}); got != want {
-		t.Fatalf("%+v, want %+v", got, want)
+
+	want := Policy{
+		Delete: true, Compact: true, RetentionMS: 5, RetentionBytes: 6, SegmentMS: 7, SegmentBytes: 8,
+		MinLagMS: 9, MaxLagMS: 10, TombstoneMS: 11, DirtyRatio: 0.25,
+	}
+	if got != want {
+		t.Fatalf("PolicyOf = %+v, want %+v", got, want)
 	}
 }
 
@@ -348,34 +396,41 @@ func TestUntimedRecordsAgeFromClockEntry(t *testing.T) {
 	write := func(time int64) {
 		s.commitBatch(batch.Build([]batch.Record{{Timestamp: time, Key: []byte("k"), Value: make([]byte, 60)}}))
 	}
+
 	policy := basePolicy
 	policy.Delete, policy.RetentionMS = true, 1000
+	expectStart := func(now, want int64) {
+		t.Helper()
+		if got := s.p.RetentionStartOffset(policy, now); got != want {
+			t.Fatalf("start offset at time %d = %v, want %v", now, got, want)
+		}
+	}
+
+	// Before any clock entry, the records have no age.
 	for range 5 {
 		write(-1)
 	}
-	if got := s.p.RetentionStartOffset(policy, 1<<40); got != 0 {
-		t.Fatalf("before any clock entry: got start offset %d, want 0", got)
+	expectStart(1<<40, 0)
+
+	// One clock entry dates all of them.
+	if !s.advanceClock(10_000, 1<<40) {
+		t.Fatal("no clock entry for untimed records")
 	}
-	if !s.advanceClock(10_000, 1<<40) || s.advanceClock(10_100, 1<<40) {
-		t.Fatal("want exactly one clock entry")
+	if s.advanceClock(10_100, 1<<40) {
+		t.Fatal("got a second clock entry for the same records")
 	}
 	write(-1) // must not renew the record before the clock entry
 	write(50)
-	if got := s.p.RetentionStartOffset(policy, 11_000); got != 0 {
-		t.Fatalf("got start offset %d, want 0", got)
-	}
-	if got := s.p.RetentionStartOffset(policy, 11_001); got != 5 {
-		t.Fatalf("got start offset %d, want 5", got)
-	}
+	expectStart(11_000, 0)
+	expectStart(11_001, 5)
+
+	// Later records age from the next clock entry.
 	if !s.advanceClock(12_000, 1<<40) {
 		t.Fatal("no clock entry for new untimed records")
 	}
-	if got := s.p.RetentionStartOffset(policy, 13_000); got != 5 {
-		t.Fatalf("got start offset %d, want 5", got)
-	}
-	if got := s.p.RetentionStartOffset(policy, 13_001); got != 7 {
-		t.Fatalf("got start offset %d, want 7", got)
-	}
+	expectStart(13_000, 5)
+	expectStart(13_001, 7)
+
 	policy = basePolicy
 	policy.Compact, policy.MaxLagMS, policy.DirtyRatio = true, 1000, 1
 	if _, due := s.p.PlanCompaction(policy, 11_001); !due {

@@ -16,35 +16,70 @@ func TestProducerSequences(t *testing.T) {
 		want        *kerr.Error
 		duplicateOf int64 // offset of the original batch; 0 if new
 	}{
-		"unknown producer may start at any sequence": {nil, batchSpec{producer: id, seq: 41}, nil, 0},
-		"next sequence": {[]batchSpec{{seq: 0, records: 3}}, batchSpec{seq: 3}, nil, 0},
-		"sequence gap": {[]batchSpec{{seq: 0, records: 3}}, batchSpec{seq: 4},
-			kerr.OutOfOrderSequenceNumber, 0},
-		"suffix of last batch": {[]batchSpec{{seq: 0, records: 3}}, batchSpec{seq: 2},
-			kerr.OutOfOrderSequenceNumber, 0},
-		"superset of last batch": {[]batchSpec{{seq: 0, records: 3}}, batchSpec{seq: 0, records: 4},
-			kerr.OutOfOrderSequenceNumber, 0},
-		"duplicate of last batch": {[]batchSpec{{seq: 0}, {seq: 1, records: 2}},
-			batchSpec{seq: 1, records: 2}, nil, 2},
-		"duplicate of fifth-last batch": {[]batchSpec{{seq: 0}, {seq: 1}, {seq: 2}, {seq: 3}, {seq: 4}, {seq: 5}},
-			batchSpec{seq: 1}, nil, 2},
-		"duplicate of sixth-last batch": {[]batchSpec{{seq: 0}, {seq: 1}, {seq: 2}, {seq: 3}, {seq: 4}, {seq: 5}},
-			batchSpec{seq: 0}, kerr.OutOfOrderSequenceNumber, 0},
-		"an older epoch": {[]batchSpec{{epoch: 2}}, batchSpec{epoch: 1, seq: 1},
-			kerr.InvalidProducerEpoch, 0},
-		"a newer epoch begins at 0": {[]batchSpec{{seq: 0}, {seq: 1}}, batchSpec{epoch: 1, seq: 0}, nil, 0},
-		"new epoch with nonzero sequence": {[]batchSpec{{seq: 0}, {seq: 1}}, batchSpec{epoch: 1, seq: 2},
-			kerr.OutOfOrderSequenceNumber, 0},
-		"new epoch reuses a sequence": {[]batchSpec{{seq: 0}}, batchSpec{epoch: 1, seq: 0}, nil, 0},
-		"sequence wraparound":         {[]batchSpec{{seq: math.MaxInt32}}, batchSpec{seq: 0}, nil, 0},
-		"wraparound within a batch": {[]batchSpec{{seq: math.MaxInt32 - 1, records: 4}},
-			batchSpec{seq: 2}, nil, 0},
-		"duplicate in new epoch": {[]batchSpec{{seq: 5}, {epoch: 1, seq: 0}},
-			batchSpec{epoch: 1, seq: 0}, nil, 2},
-		"duplicate across wraparound": {[]batchSpec{{seq: math.MaxInt32 - 1, records: 4}},
-			batchSpec{seq: math.MaxInt32 - 1, records: 4}, nil, 1},
+		"unknown producer may start at any sequence": {send: batchSpec{producer: id, seq: 41}},
+		"next sequence": {before: []batchSpec{{seq: 0, records: 3}}, send: batchSpec{seq: 3}},
+		"sequence gap": {
+			before: []batchSpec{{seq: 0, records: 3}},
+			send:   batchSpec{seq: 4},
+			want:   kerr.OutOfOrderSequenceNumber,
+		},
+		"suffix of last batch": {
+			before: []batchSpec{{seq: 0, records: 3}},
+			send:   batchSpec{seq: 2},
+			want:   kerr.OutOfOrderSequenceNumber,
+		},
+		"superset of last batch": {
+			before: []batchSpec{{seq: 0, records: 3}},
+			send:   batchSpec{seq: 0, records: 4},
+			want:   kerr.OutOfOrderSequenceNumber,
+		},
+		"duplicate of last batch": {
+			before:      []batchSpec{{seq: 0}, {seq: 1, records: 2}},
+			send:        batchSpec{seq: 1, records: 2},
+			duplicateOf: 2,
+		},
+		"duplicate of fifth-last batch": {
+			before:      []batchSpec{{seq: 0}, {seq: 1}, {seq: 2}, {seq: 3}, {seq: 4}, {seq: 5}},
+			send:        batchSpec{seq: 1},
+			duplicateOf: 2,
+		},
+		"duplicate of sixth-last batch": {
+			before: []batchSpec{{seq: 0}, {seq: 1}, {seq: 2}, {seq: 3}, {seq: 4}, {seq: 5}},
+			send:   batchSpec{seq: 0},
+			want:   kerr.OutOfOrderSequenceNumber,
+		},
+		"an older epoch": {
+			before: []batchSpec{{epoch: 2}},
+			send:   batchSpec{epoch: 1, seq: 1},
+			want:   kerr.InvalidProducerEpoch,
+		},
+		"a newer epoch begins at 0": {
+			before: []batchSpec{{seq: 0}, {seq: 1}},
+			send:   batchSpec{epoch: 1, seq: 0},
+		},
+		"new epoch with nonzero sequence": {
+			before: []batchSpec{{seq: 0}, {seq: 1}},
+			send:   batchSpec{epoch: 1, seq: 2},
+			want:   kerr.OutOfOrderSequenceNumber,
+		},
+		"new epoch reuses a sequence": {before: []batchSpec{{seq: 0}}, send: batchSpec{epoch: 1, seq: 0}},
+		"sequence wraparound":         {before: []batchSpec{{seq: math.MaxInt32}}, send: batchSpec{seq: 0}},
+		"wraparound within a batch": {
+			before: []batchSpec{{seq: math.MaxInt32 - 1, records: 4}},
+			send:   batchSpec{seq: 2},
+		},
+		"duplicate in new epoch": {
+			before:      []batchSpec{{seq: 5}, {epoch: 1, seq: 0}},
+			send:        batchSpec{epoch: 1, seq: 0},
+			duplicateOf: 2,
+		},
+		"duplicate across wraparound": {
+			before:      []batchSpec{{seq: math.MaxInt32 - 1, records: 4}},
+			send:        batchSpec{seq: math.MaxInt32 - 1, records: 4},
+			duplicateOf: 1,
+		},
 	} {
-		for _, phase := range []string{"staged", "in the log", "committed", "restored"} {
+		for _, phase := range phases {
 			s := newSingleReplica(t, Limits{})
 			s.commit(plainBatch("so that no offset is 0"))
 			for _, b := range test.before {
@@ -53,21 +88,35 @@ func TestProducerSequences(t *testing.T) {
 			}
 			s.advanceTo(phase)
 			end := s.p.staged.next
+
 			test.send.producer = id
 			at, err := s.p.Stage(test.send.batch(), StageOptions{AppendTime: -1})
-			switch {
-			case test.want != nil && (err == nil || err.Kafka != test.want):
-				t.Errorf("%s, %s: %v, want %v", name, phase, err, test.want)
-			case test.want != nil:
-			case err != nil:
-				t.Errorf("%s, %s: %v", name, phase, err)
-			case test.duplicateOf > 0 && (at.BaseOffset != test.duplicateOf ||
-				at.EndOffset != test.duplicateOf+int64(max(test.send.records, 1))):
-				t.Errorf("%s, %s: got %+v, want original offset %d", name, phase, at, test.duplicateOf)
-			case test.duplicateOf > 0 && s.p.staged.next != end:
-				t.Errorf("%s, %s: duplicate was appended", name, phase)
-			case test.duplicateOf == 0 && at.BaseOffset != end:
-				t.Errorf("%s, %s: staged at %d, want %d", name, phase, at.BaseOffset, end)
+
+			if !isKafkaError(err, test.want) {
+				t.Errorf("%s, %s: got error %v, want %v", name, phase, err, test.want)
+				continue
+			}
+			if test.want != nil {
+				continue
+			}
+
+			if test.duplicateOf == 0 {
+				if at.BaseOffset != end {
+					t.Errorf("%s, %s: offset = %v, want %v", name, phase, at.BaseOffset, end)
+				}
+				continue
+			}
+
+			originalEnd := test.duplicateOf + int64(max(test.send.records, 1))
+			if at.BaseOffset != test.duplicateOf {
+				t.Errorf("%s, %s: base offset of the duplicate = %v, want %v",
+					name, phase, at.BaseOffset, test.duplicateOf)
+			}
+			if at.EndOffset != originalEnd {
+				t.Errorf("%s, %s: end offset of the duplicate = %v, want %v", name, phase, at.EndOffset, originalEnd)
+			}
+			if s.p.staged.next != end {
+				t.Errorf("%s, %s: log end after the duplicate = %v, want %v", name, phase, s.p.staged.next, end)
 			}
 		}
 	}
@@ -80,11 +129,13 @@ func (s *singleReplica) advanceTo(phase string) {
 	if phase == "staged" {
 		return
 	}
+
 	s.propose()
 	if phase == "in the log" {
 		s.becomeLeader(s.term + 1)
 		return
 	}
+
 	s.apply()
 	if phase == "restored" {
 		p := New(Limits{})
@@ -114,6 +165,8 @@ func TestProducerExpiresByLeaderClock(t *testing.T) {
 	s.commit(batchSpec{producer: 1, time: 5})
 	s.commit(batchSpec{producer: 2, time: 5})
 	s.commit(batchSpec{producer: -1, time: 1 << 60}) // far-future client timestamp
+
+	// Producer 1 is idle from the first clock entry, and producer 2 from the second.
 	if !s.advanceClock(10_000, expiration) {
 		t.Fatal("no clock entry to start the idle timers")
 	}
@@ -121,6 +174,7 @@ func TestProducerExpiresByLeaderClock(t *testing.T) {
 	if s.advanceClock(10_100, expiration) {
 		t.Fatal("clock entry due before 1/8 of the expiration")
 	}
+
 	for now := int64(10_125); now <= 11_000; now += 125 {
 		s.advanceClock(now, expiration)
 		s.becomeLeader(s.term + 1)
@@ -128,16 +182,30 @@ func TestProducerExpiresByLeaderClock(t *testing.T) {
 			t.Fatalf("got %d producers at time %d, want 2", s.p.Producers(), now)
 		}
 	}
-	if !s.advanceClock(11_001, expiration) || s.p.producers[1] != nil || s.p.producers[2] == nil {
-		t.Fatalf("got producers %v, want only producer 2", s.p.producers)
+
+	// Only producer 1 expires, after which it may restart at any sequence.
+	if !s.advanceClock(11_001, expiration) {
+		t.Fatal("no clock entry to expire producer 1")
 	}
-	if at := s.stage(batchSpec{producer: 1, seq: 17}); at.BaseOffset != s.p.next {
-		t.Fatalf("expired producer could not restart at an arbitrary sequence: %+v", at)
+	if got := s.p.producers[1]; got != nil {
+		t.Fatalf("state of expired producer 1 = %v, want nil", got)
+	}
+	if s.p.producers[2] == nil {
+		t.Fatal("producer 2 expired early")
+	}
+	at := s.stage(batchSpec{producer: 1, seq: 17})
+	if at.BaseOffset != s.p.next {
+		t.Fatalf("offset of the restarted producer's batch = %v, want %v", at.BaseOffset, s.p.next)
 	}
 	s.p.DiscardStagedEntries()
-	if !s.advanceClock(11_126, expiration) || s.p.Producers() != 0 {
-		t.Fatalf("got %d producers after expiration, want 0", s.p.Producers())
+
+	if !s.advanceClock(11_126, expiration) {
+		t.Fatal("no clock entry to expire producer 2")
 	}
+	if got := s.p.Producers(); got != 0 {
+		t.Fatalf("producers after both expired = %v, want 0", got)
+	}
+
 	if s.advanceClock(1<<40, expiration) {
 		t.Fatal("unnecessary clock entry")
 	}
@@ -147,13 +215,15 @@ func TestProducerExpiresByLeaderClock(t *testing.T) {
 func TestProducerExpirationToleratesClockRegression(t *testing.T) {
 	s := newSingleReplica(t, Limits{})
 	s.commit(batchSpec{producer: 1, time: 7})
+
 	for _, now := range []int64{1 << 41, 5, 1 << 40, 0, 1 << 41} {
 		s.advanceClock(now, 1<<41)
 		s.restart()
 		if s.p.Producers() != 1 {
-			t.Fatalf("producer expired at time %d", now)
+			t.Fatalf("got %d producers at time %d, want 1", s.p.Producers(), now)
 		}
 	}
+
 	if _, idle := (*producer)(nil).withBatch(batchSpec{producer: 1, time: 1 << 60}.batch()).idleSince(); idle {
 		t.Fatal("far-future timestamp was interpreted as an idle time")
 	}
@@ -167,15 +237,21 @@ func TestProducerLimitRejectsNewProducers(t *testing.T) {
 	o := StageOptions{AppendTime: -1, MaxProducers: limit}
 	first := batchSpec{producer: 1 << 40, seq: 0, value: "the first"}
 	s.commit(first)
+
+	// The limit counts staged, appended and applied producers.
 	rejected := 0
 	for id := range int64(5 * limit) {
 		_, err := s.p.Stage(batchSpec{producer: id}.batch(), o)
-		if err != nil && (err != ErrTooManyProducers || !err.Kafka.Retriable) {
-			t.Fatal(err)
-		}
 		if err != nil {
+			if err != ErrTooManyProducers {
+				t.Fatalf("producer %d: error = %v, want %v", id, err, ErrTooManyProducers)
+			}
+			if !err.Kafka.Retriable {
+				t.Fatalf("error %v is not retriable", err)
+			}
 			rejected++
 		}
+
 		if id%3 == 0 {
 			s.propose()
 		}
@@ -183,13 +259,23 @@ func TestProducerLimitRejectsNewProducers(t *testing.T) {
 			s.apply()
 		}
 	}
+
 	s.propose()
 	s.apply()
-	if s.p.Producers() != limit || rejected != 4*limit+1 {
-		t.Fatalf("unexpected counts: %d producers tracked, %d rejected", s.p.Producers(), rejected)
+	if got := s.p.Producers(); got != limit {
+		t.Fatalf("tracked producers = %v, want %v", got, limit)
 	}
-	if at, err := s.p.Stage(first.batch(), o); err != nil || at.BaseOffset != 0 {
-		t.Fatalf("duplicate staged at %+v, error %v; want offset 0", at, err)
+	if rejected != 4*limit+1 {
+		t.Fatalf("rejected producers = %v, want %v", rejected, 4*limit+1)
+	}
+
+	// The limit affects only new idempotent producers.
+	at, err := s.p.Stage(first.batch(), o)
+	if err != nil {
+		t.Fatalf("stage a duplicate: %v", err)
+	}
+	if at.BaseOffset != 0 {
+		t.Fatalf("offset of the duplicate = %v, want 0", at.BaseOffset)
 	}
 	if _, err := s.p.Stage(batchSpec{producer: 7, seq: 1}.batch(), o); err != nil {
 		t.Fatalf("known producer was rejected: %v", err)
@@ -200,6 +286,8 @@ func TestProducerLimitRejectsNewProducers(t *testing.T) {
 	if _, err := s.p.Stage(plainBatch("without an id").batch(), o); err != nil {
 		t.Fatalf("non-idempotent batch was rejected: %v", err)
 	}
+
+	// Expiration frees capacity.
 	s.p.DiscardStagedEntries()
 	s.advanceClock(1000, 100)
 	s.advanceClock(2000, 100)
@@ -207,7 +295,7 @@ func TestProducerLimitRejectsNewProducers(t *testing.T) {
 		t.Fatalf("new producer was rejected below the limit: %v", err)
 	}
 	if n := len(s.p.Snapshot()); n > limit*50 {
-		t.Fatalf("snapshot is too large: %d bytes", n)
+		t.Fatalf("the snapshot has %d bytes, want at most %d", n, limit*50)
 	}
 }
 
@@ -223,6 +311,7 @@ func TestProducerExpirationShortensNearLimit(t *testing.T) {
 		now += after
 		s.advanceClock(now, s.p.ProducerExpiration(now, day, limit))
 	}
+
 	addProducers := func(from, n int64) (accepted int) {
 		for id := from; id < from+n; id++ {
 			if _, err := s.p.Stage(batchSpec{producer: id}.batch(), o); err == nil {
@@ -233,35 +322,69 @@ func TestProducerExpirationShortensNearLimit(t *testing.T) {
 		s.apply()
 		return accepted
 	}
-	s.commit(txnBatch(1<<40, 0, 0))
-	addProducers(0, 100)
-	if advance(minute); s.p.ProducerExpiration(now, day, limit) != day {
-		t.Fatal("expiration was shortened despite free capacity")
-	}
-	addProducers(100, 60)
-	advance(10 * minute)
-	if accepted := addProducers(1000, 2*limit); accepted != limit-161 {
-		t.Fatalf("accepted %d producers, want 95", accepted)
-	}
-	if advance(minute); s.p.producers[99] != nil || s.p.producers[100] == nil || s.p.producers[1000] == nil ||
-		s.p.Producers() != limit-100 {
-		t.Fatalf("got %d producers, want only the oldest 100 expired", s.p.Producers())
-	}
-	again, err := s.p.Stage(batchSpec{producer: 99}.batch(), o)
-	if err != nil || again.BaseOffset != 100 || again.NewProducer {
-		t.Fatalf("duplicate from an expired producer was not detected: %+v, %v", again, err)
-	}
-	if accepted := addProducers(2000, 2*limit); accepted != 100 {
-		t.Fatalf("accepted %d producers, want 100", accepted)
-	}
-	for range 5 {
-		if advance(minute); s.p.producers[1000] == nil || s.p.producers[2000] == nil {
-			t.Fatal("producer expired within the client retry period")
+
+	expectTracked := func(id int64, want bool) {
+		t.Helper()
+		if got := s.p.producers[id] != nil; got != want {
+			t.Fatalf("producer %d: tracked = %t, want %t", id, got, want)
 		}
 	}
-	if advance(minute); s.p.producers[1000] != nil || addProducers(3000, 1) != 1 || s.p.producers[1<<40] == nil {
-		t.Fatalf("unexpected producer set after the retry period: %d producers", s.p.Producers())
+
+	// With free capacity, the configured expiration applies.
+	const inTransaction = 1 << 40
+	s.commit(txnBatch(inTransaction, 0, 0))
+	addProducers(0, 100)
+	advance(minute)
+	if got := s.p.ProducerExpiration(now, day, limit); got != day {
+		t.Fatalf("expiration with free capacity = %v, want %v", got, day)
 	}
+
+	// At the limit, only the oldest 100 producers expire.
+	addProducers(100, 60)
+	advance(10 * minute)
+	accepted := addProducers(1000, 2*limit)
+	if accepted != limit-161 {
+		t.Fatalf("producers accepted up to the limit = %v, want %v", accepted, limit-161)
+	}
+	advance(minute)
+	expectTracked(99, false)
+	expectTracked(100, true)
+	expectTracked(1000, true)
+	if got := s.p.Producers(); got != limit-100 {
+		t.Fatalf("producers after the early expiration = %v, want %v", got, limit-100)
+	}
+
+	// An expired producer's duplicate is still detected, and uses no capacity.
+	again, err := s.p.Stage(batchSpec{producer: 99}.batch(), o)
+	if err != nil {
+		t.Fatalf("stage an expired producer's duplicate: %v", err)
+	}
+	if again.BaseOffset != 100 {
+		t.Fatalf("offset of the duplicate = %v, want 100", again.BaseOffset)
+	}
+	if again.NewProducer {
+		t.Fatal("the duplicate was attributed to a new producer")
+	}
+	accepted = addProducers(2000, 2*limit)
+	if accepted != 100 {
+		t.Fatalf("producers accepted after the early expiration = %v, want 100", accepted)
+	}
+
+	// No producer expires within the client retry period.
+	for range 5 {
+		advance(minute)
+		expectTracked(1000, true)
+		expectTracked(2000, true)
+	}
+
+	// After that period, they expire unless they have an open transaction.
+	advance(minute)
+	expectTracked(1000, false)
+	accepted = addProducers(3000, 1)
+	if accepted != 1 {
+		t.Fatalf("producers accepted after the retry period = %v, want 1", accepted)
+	}
+	expectTracked(inTransaction, true)
 }
 
 // Some clients retry indefinitely, so duplicates from an expired producer are detected even at the
@@ -273,13 +396,16 @@ func TestExpiredProducerDuplicateDetection(t *testing.T) {
 		want *kerr.Error
 		at   int64 // 0 if it is new
 	}{
-		"last batch":             {batchSpec{seq: 1, records: 2}, nil, 4},
-		"previous batch":         {batchSpec{seq: 0}, kerr.DuplicateSequenceNumber, 0},
-		"oldest tracked batch":   {batchSpec{seq: last - 1, records: 2}, kerr.DuplicateSequenceNumber, 0},
-		"untracked batch":        {batchSpec{seq: last - 2}, ErrTooManyProducers.Kafka, 0},
-		"superset of last batch": {batchSpec{seq: 1, records: 3}, ErrTooManyProducers.Kafka, 0},
-		"next sequence":          {batchSpec{seq: 3}, ErrTooManyProducers.Kafka, 0},
-		"next epoch":             {batchSpec{seq: 0, epoch: 1}, ErrTooManyProducers.Kafka, 0},
+		"last batch":     {send: batchSpec{seq: 1, records: 2}, at: 4},
+		"previous batch": {send: batchSpec{seq: 0}, want: kerr.DuplicateSequenceNumber},
+		"oldest tracked batch": {
+			send: batchSpec{seq: last - 1, records: 2},
+			want: kerr.DuplicateSequenceNumber,
+		},
+		"untracked batch":        {send: batchSpec{seq: last - 2}, want: ErrTooManyProducers.Kafka},
+		"superset of last batch": {send: batchSpec{seq: 1, records: 3}, want: ErrTooManyProducers.Kafka},
+		"next sequence":          {send: batchSpec{seq: 3}, want: ErrTooManyProducers.Kafka},
+		"next epoch":             {send: batchSpec{seq: 0, epoch: 1}, want: ErrTooManyProducers.Kafka},
 	} {
 		s := newSingleReplica(t, Limits{})
 		s.commit(plainBatch("so that no offset is 0"))
@@ -287,23 +413,30 @@ func TestExpiredProducerDuplicateDetection(t *testing.T) {
 			b.producer = 7
 			s.commit(b)
 		}
+
+		// Producer 7 expires, and two others reach the limit.
 		s.advanceClock(1000, 100)
 		s.commit(batchSpec{producer: 8})
 		s.commit(batchSpec{producer: 9})
 		before := len(s.p.Snapshot())
 		s.advanceClock(2000, 100)
-		if s.p.Producers() != limit || len(s.p.Snapshot()) >= before {
-			t.Fatalf("producer did not expire: %d producers, snapshot of %d bytes, previously %d",
-				s.p.Producers(), len(s.p.Snapshot()), before)
+		if got := s.p.Producers(); got != limit {
+			t.Fatalf("%s: producers = %v, want %v", name, got, limit)
 		}
+		if after := len(s.p.Snapshot()); after >= before {
+			t.Fatalf("%s: the snapshot has %d bytes after the expiration, want less than %d", name, after, before)
+		}
+
 		test.send.producer = 7
 		at, err := s.p.Stage(test.send.batch(), StageOptions{AppendTime: -1, MaxProducers: limit})
-		switch {
-		case test.want == nil && (err != nil || at.BaseOffset != test.at):
-			t.Errorf("%s: %+v, %v", name, at, err)
-		case test.want != nil && (err == nil || err.Kafka != test.want):
-			t.Errorf("%s: %v, want %v", name, err, test.want)
+		if !isKafkaError(err, test.want) {
+			t.Errorf("%s: got error %v, want %v", name, err, test.want)
 		}
+		if test.want == nil && at.BaseOffset != test.at {
+			t.Errorf("%s: offset = %d, want %d", name, at.BaseOffset, test.at)
+		}
+
+		// The state of expired producers is bounded too.
 		for now := int64(3000); now < 5000; now += 1000 {
 			s.advanceClock(now, 100)
 		}

@@ -14,8 +14,8 @@ func TestRejectedBatchBlocksLaterSequences(t *testing.T) {
 	for name, reject := range map[string]func(*singleReplica){
 		"producer limit": func(s *singleReplica) {
 			s.stage(batchSpec{producer: 1})
-			if _, err := s.p.Stage(first.batch(),
-				StageOptions{AppendTime: -1, MaxProducers: 1}); err != ErrTooManyProducers {
+			_, err := s.p.Stage(first.batch(), StageOptions{AppendTime: -1, MaxProducers: 1})
+			if err != ErrTooManyProducers {
 				t.Fatalf("got %v, want ErrTooManyProducers", err)
 			}
 		},
@@ -39,13 +39,16 @@ func TestRejectedBatchBlocksLaterSequences(t *testing.T) {
 		s := newSingleReplica(t, Limits{})
 		s.seedLog()
 		reject(s)
-		if _, err := s.p.Stage(second.batch(), StageOptions{AppendTime: -1}); err == nil ||
-			err.Kafka != kerr.OutOfOrderSequenceNumber {
+
+		_, err := s.p.Stage(second.batch(), StageOptions{AppendTime: -1})
+		if !isKafkaError(err, kerr.OutOfOrderSequenceNumber) {
 			t.Errorf("%s: got %v for the second batch, want OUT_OF_ORDER_SEQUENCE_NUMBER", name, err)
 		}
+
+		// The retry unblocks the second batch.
 		at := s.stage(first)
 		if next := s.stage(second); next.BaseOffset != at.EndOffset {
-			t.Errorf("%s: batches are not contiguous: %+v, %+v", name, at, next)
+			t.Errorf("%s: offset of the second batch = %d, want %d", name, next.BaseOffset, at.EndOffset)
 		}
 		if len(s.p.rejected) > 0 {
 			t.Errorf("%s: rejections were not cleared: %v", name, s.p.rejected)
@@ -61,15 +64,20 @@ func TestRejectedBatchAllowsProducerRestart(t *testing.T) {
 		s.p.RecordRejection(batchSpec{producer: b.producer, seq: 5}.batch())
 		s.stage(b)
 	}
+
 	for id := range int64(10 * maxRejectedBatches) {
 		s.p.RecordRejection(batchSpec{producer: 100 + id}.batch())
 	}
-	if len(s.p.rejected) != maxRejectedBatches || s.p.findRejected(100) >= 0 {
-		t.Errorf("got %d rejections, want only the latest maxRejectedBatches", len(s.p.rejected))
+	if got := len(s.p.rejected); got != maxRejectedBatches {
+		t.Errorf("tracked rejections = %v, want %v", got, maxRejectedBatches)
 	}
+	if s.p.findRejected(100) >= 0 {
+		t.Error("the oldest rejection was not evicted")
+	}
+
 	s.commit(batchSpec{producer: 99 + 10*maxRejectedBatches})
 	if len(s.p.rejected) != maxRejectedBatches-1 {
-		t.Errorf("got %d rejections after a retry, want maxRejectedBatches-1", len(s.p.rejected))
+		t.Errorf("got %d rejections after a retry, want %d", len(s.p.rejected), maxRejectedBatches-1)
 	}
 }
 
@@ -80,14 +88,18 @@ func TestRejectedBatchExpires(t *testing.T) {
 	s.seedLog()
 	abandoned, retried := batchSpec{producer: 7, seq: 5}, batchSpec{producer: 8, seq: 5}
 	s.p.RecordRejection(abandoned.batch())
-	now := int64(1_700_000_000_000)
+
+	const start = int64(1_700_000_000_000)
+	now := start
 	for range 4 {
 		s.p.RecordRejection(retried.batch())
-		if s.p.ExpireRejectedBatches(now); now == 1_700_000_000_000 && s.p.findRejected(7) < 0 {
+		s.p.ExpireRejectedBatches(now)
+		if now == start && s.p.findRejected(abandoned.producer) < 0 {
 			t.Error("rejection expired immediately")
 		}
 		now += minProducerExpirationMS / 2
 	}
+
 	s.stage(batchSpec{producer: 7, seq: 6})
 	if _, err := s.p.Stage(batchSpec{producer: 8, seq: 6}.batch(), StageOptions{AppendTime: -1}); err == nil {
 		t.Error("second batch was accepted while the first is being retried")
@@ -106,10 +118,12 @@ func TestRejectedDuplicateIsNotTracked(t *testing.T) {
 	if s.p.producers[7] != nil {
 		t.Fatal("producer did not expire")
 	}
+
 	s.p.RecordRejection(first.batch())
 	if again := s.stage(first); again.BaseOffset != at.BaseOffset {
 		t.Errorf("original is at %+v, but its duplicate is at %+v", at, again)
 	}
+
 	s.p.RecordRejection(second.batch())
 	if _, err := s.p.Stage(batchSpec{producer: 7, seq: 7}.batch(), StageOptions{AppendTime: -1}); err == nil {
 		t.Error("third batch was accepted before the second")
@@ -123,13 +137,19 @@ func TestRejectedBatchesEvictOldest(t *testing.T) {
 	for id := range int64(2 * maxRejectedBatches) {
 		s.stage(batchSpec{producer: 1000 - id})
 	}
+
 	s.p.BecomeFollower()
-	if latest := 1000 - int64(2*maxRejectedBatches-1); s.p.findRejected(latest) < 0 || s.p.findRejected(1000) >= 0 {
-		t.Errorf("got rejections %v, want the most recent", s.p.rejected)
+
+	if latest := 1000 - int64(2*maxRejectedBatches-1); s.p.findRejected(latest) < 0 {
+		t.Errorf("got rejections %v, want them to include the latest producer, %d", s.p.rejected, latest)
+	}
+	if s.p.findRejected(1000) >= 0 {
+		t.Errorf("got rejections %v, want the oldest producer, 1000, to be evicted", s.p.rejected)
 	}
 }
 
-// seedLog commits a record without a producer ID, after which unknown producers may start at any sequence.
+// seedLog commits a record without a producer ID, after which unknown producers may start at any
+// sequence.
 func (s *singleReplica) seedLog() { s.commit(plainBatch("seed")) }
 
 // On an empty log, a sequence above 0 may continue a deleted topic, or may follow a batch that was
@@ -189,7 +209,7 @@ func TestEmptyLogRejectionOutlastsFirstRecord(t *testing.T) {
 	s.seedLog()
 
 	_, err := s.p.Stage(batchSpec{producer: 7, seq: 2}.batch(), StageOptions{AppendTime: -1})
-	if err == nil || err.Kafka != kerr.OutOfOrderSequenceNumber {
+	if !isKafkaError(err, kerr.OutOfOrderSequenceNumber) {
 		t.Fatalf("sequence 2: got %v, want OUT_OF_ORDER_SEQUENCE_NUMBER", err)
 	}
 

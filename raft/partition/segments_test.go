@@ -46,13 +46,17 @@ func TestSegmentsStaySmallRelativeToLog(t *testing.T) {
 				gap>>20, all>>20, len(h.closed))
 		}
 	}
+
 	t.Run("small entries after a trim", func(t *testing.T) {
 		h := &segmentModel{segmentIndex: segmentIndex{targetBytes: 1 << 29}}
 		h.write(140, 1<<29)
+
 		h.trim(40, 0, false, 0)
 		h.write(20_000, 64<<10)
+
 		checkSizes(t, h)
 	})
+
 	t.Run("fluctuating size", func(t *testing.T) {
 		h := &segmentModel{segmentIndex: segmentIndex{targetBytes: minSegmentBytes}}
 		for _, size := range []int64{
@@ -62,6 +66,7 @@ func TestSegmentsStaySmallRelativeToLog(t *testing.T) {
 				h.write(64, 1<<20)
 				h.retainBytes(size)
 			}
+
 			checkSizes(t, h)
 		}
 	})

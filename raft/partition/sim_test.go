@@ -123,6 +123,7 @@ func (g *simGroup) elect(c, voter *simReplica) {
 	if c == voter || lagging {
 		return
 	}
+
 	term := max(c.term, voter.term) + 1
 	g.becomeFollower(voter, term)
 	g.becomeFollower(c, term)
@@ -145,6 +146,7 @@ func (g *simGroup) replicate(l, f *simReplica, upto int) {
 	if l.term > f.term {
 		g.becomeFollower(f, l.term)
 	}
+
 	same := 0
 	for same < len(f.log) && same < len(l.log) && f.log[same].term == l.log[same].term {
 		same++
@@ -152,6 +154,7 @@ func (g *simGroup) replicate(l, f *simReplica, upto int) {
 	for i := same; i < upto; i++ {
 		g.append(f, i, l.log[i])
 	}
+
 	l.match[f] = max(l.match[f], upto)
 	g.advanceCommit(l)
 	if upto >= same {
@@ -176,8 +179,9 @@ func (g *simGroup) propose(l *simReplica, drop bool) {
 		l.waiting = nil
 		return
 	}
+
 	for _, data := range entries {
-		g.append(l, len(l.log), simEntry{l.term, bytes.Clone(data)})
+		g.append(l, len(l.log), simEntry{term: l.term, data: bytes.Clone(data)})
 		l.p.Recycle(data)
 	}
 }
@@ -201,6 +205,7 @@ func (g *simGroup) produce(c *client, l *simReplica) {
 		}})
 		c.next += int32(n)
 	}
+
 	upto := len(c.sent) - g.drawInt(min(maxRecentBatches, len(c.sent)+1), "requests")
 	g.sendAll(c, c.sent[:upto], l)
 }
@@ -224,7 +229,7 @@ func (g *simGroup) send(c *client, r *request, l *simReplica) {
 		// A stale leader may lack batches that were already acknowledged.
 		return
 	}
-	l.waiting = append(l.waiting, &pendingAck{r, at})
+	l.waiting = append(l.waiting, &pendingAck{req: r, at: at})
 	g.ackCommitted(l)
 }
 
@@ -261,19 +266,29 @@ func (g *simGroup) apply(h *simReplica, upto int) {
 		if err != nil {
 			g.t.Fatal(err)
 		}
-		if a := result.(Applied); a.Next < before || a.Next != h.p.HighWatermark() || a.Start != h.p.Start() {
-			g.t.Fatalf("the high watermark went from %d to %d", before, a.Next)
+		applied := result.(Applied)
+		if applied.Next < before {
+			g.t.Fatalf("entry %d: the high watermark decreased from %d to %d", i+1, before, applied.Next)
 		}
+		if applied.Next != h.p.HighWatermark() {
+			g.t.Fatalf("entry %d: Applied.Next = %v, want %v", i+1, applied.Next, h.p.HighWatermark())
+		}
+		if applied.Start != h.p.Start() {
+			g.t.Fatalf("entry %d: Applied.Start = %v, want %v", i+1, applied.Start, h.p.Start())
+		}
+
 		g.checkTxnState(h)
 		state := h.p.Snapshot()
 		if first, ok := g.states[h.p.index]; ok && !bytes.Equal(first, state) {
-			g.t.Fatalf("two replicas differ at entry %d", h.p.index)
+			g.t.Fatalf("two replicas differ at entry %d: got snapshot %x, want %x", h.p.index, state, first)
 		}
 		g.states[h.p.index] = state
+
 		if g.drawInt(4, "checkpoint") == 0 {
 			h.checkpoint = state
 		}
 	}
+
 	if h.isLeader {
 		g.ackCommitted(h)
 	}
@@ -288,13 +303,16 @@ func (g *simGroup) crash(h *simReplica) {
 	h.isLeader, h.waiting = false, nil
 	stable := h.stable
 	h.stable = 0
+
 	for i := int(h.p.index); i < len(h.log); i++ {
 		if err := h.p.Append(uint64(i+1), h.log[i].term, h.log[i].data); err != nil {
 			g.t.Fatal(err)
 		}
 	}
+
 	g.apply(h, h.commit)
-	if g.checkTxnState(h); h.stable < stable {
+	g.checkTxnState(h)
+	if h.stable < stable {
 		g.t.Fatalf("the last stable offset was %d, and is %d after a crash", stable, h.stable)
 	}
 }
@@ -305,6 +323,7 @@ func (g *simGroup) step() {
 		g.elect(g.drawReplica("candidate"), g.drawReplica("voter"))
 		return
 	}
+
 	switch action := g.drawInt(100, "action"); {
 	case action < 30:
 		g.produce(g.clients[g.drawInt(len(g.clients), "client")], l)
@@ -343,6 +362,8 @@ func (g *simGroup) trim(l *simReplica) {
 // heal elects a leader, completes all requests and brings every replica up to date.
 func (g *simGroup) heal() *simReplica {
 	g.healing = true
+
+	// The replica with the most recent log can win every vote.
 	best := g.replicas[0]
 	for _, h := range g.replicas[1:] {
 		if h.lastTerm() > best.lastTerm() || h.lastTerm() == best.lastTerm() && len(h.log) > len(best.log) {
@@ -352,6 +373,7 @@ func (g *simGroup) heal() *simReplica {
 	for _, h := range g.replicas {
 		g.elect(best, h)
 	}
+
 	for range 2 { // First complete pending batches, then transaction markers.
 		for _, c := range g.clients {
 			g.sendAll(c, c.sent, best)
@@ -379,6 +401,7 @@ func TestSimLeaderChangesPreserveLog(t *testing.T) {
 		for range 50 + 2*uniformByte.Draw(t, "steps") {
 			w.step()
 		}
+
 		h := w.heal()
 		w.checkCommittedLog(h)
 		w.checkTransactions(h)

@@ -28,15 +28,18 @@ func (c *client) unacknowledged() (n int) {
 // flight. As in Kafka, the next transaction must wait for the marker.
 func (g *simGroup) endTransaction(c *client) (busy bool) {
 	if c.pendingMarker != nil && c.pendingMarker.acked {
-		if c.pendingMarker = nil; c.version == txnVersion2 {
+		c.pendingMarker = nil
+		if c.version == txnVersion2 {
 			c.epoch, c.next = c.epoch+1, 0
 		}
 	}
+
 	began := len(c.sent) > 0 && c.sent[len(c.sent)-1].sent.marker == nil
 	if c.version == 0 || c.pendingMarker != nil || !began || c.unacknowledged() > 0 ||
 		g.drawInt(3, "end") > 0 && !g.healing {
 		return c.pendingMarker != nil
 	}
+
 	m := &batch.Marker{
 		ProducerID:       c.id,
 		ProducerEpoch:    c.epoch,
@@ -95,10 +98,18 @@ func (g *simGroup) checkTxnState(h *simReplica) {
 	if len(open) > 0 {
 		stable = max(slices.Min(slices.Collect(maps.Values(open))), h.p.Start())
 	}
-	if got := h.p.LastStable(); got != stable || got < h.stable || len(open) != h.p.OpenTransactions() {
-		g.t.Fatalf("the last stable offset is %d after %d, want %d: %v are open", got, h.stable, stable, open)
+
+	if got := h.p.LastStable(); got != stable {
+		g.t.Fatalf("last stable offset = %d, want %d; open transactions: %v", got, stable, open)
+	}
+	if stable < h.stable {
+		g.t.Fatalf("the last stable offset decreased from %d to %d", h.stable, stable)
+	}
+	if got := h.p.OpenTransactions(); got != len(open) {
+		g.t.Fatalf("open transactions = %v, want %v", got, len(open))
 	}
 	h.stable = stable
+
 	aborted = slices.DeleteFunc(aborted, func(a Aborted) bool { return a.Last < h.p.Start() })
 	aborted = slices.DeleteFunc(aborted, func(a Aborted) bool { return a.Last < h.p.AbortedFrom() })
 	if len(aborted) > 3 {
@@ -119,6 +130,7 @@ func readCommitted(all []batch.Batch, p *Partition, from, to int64) (seen []batc
 	}
 	slices.SortFunc(aborted, func(a, b Aborted) int { return int(a.First - b.First) })
 	hidden := map[int64]bool{}
+
 	for _, b := range all {
 		if b.LastOffset() < from || b.BaseOffset() >= to || from >= to {
 			continue
@@ -127,6 +139,7 @@ func readCommitted(all []batch.Batch, p *Partition, from, to int64) (seen []batc
 			hidden[aborted[0].ProducerID] = true
 			aborted = aborted[1:]
 		}
+
 		m, marker := b.Marker()
 		if marker && !m.Commit {
 			delete(hidden, b.ProducerID())
@@ -156,15 +169,20 @@ func scanAborts(all []batch.Batch, p *Partition, from, to int64) []Aborted {
 // checkTransactions verifies that a read_committed consumer sees exactly the committed and
 // non-transactional batches of a random range.
 func (g *simGroup) checkTransactions(h *simReplica) {
-	if h.p.OpenTransactions() > 0 || h.p.LastStable() != h.p.HighWatermark() {
-		g.t.Fatalf("%d transactions are left open", h.p.OpenTransactions())
+	if got := h.p.OpenTransactions(); got != 0 {
+		g.t.Fatalf("open transactions = %v, want 0", got)
 	}
+	if got := h.p.LastStable(); got != h.p.HighWatermark() {
+		g.t.Fatalf("last stable offset = %v, want %v", got, h.p.HighWatermark())
+	}
+
 	var all []batch.Batch
 	for _, e := range h.log[:h.commit] {
 		if header, ok, _ := ParseHeader(e.data); ok && header.Kind == KindRecords {
 			header.forEachBatch(e.data, func(b batch.Batch) { all = append(all, b) })
 		}
 	}
+
 	span := h.p.HighWatermark() - h.p.Start()
 	from := h.p.Start() + int64(g.drawInt(256, "from"))*span/256
 	to := from + int64(g.drawInt(256, "to"))*(h.p.HighWatermark()-from)/256
@@ -172,6 +190,8 @@ func (g *simGroup) checkTransactions(h *simReplica) {
 	for _, b := range readCommitted(all, h.p, from, to) {
 		seen[b.BaseOffset()] = true
 	}
+
+	// In reverse order, each marker precedes the batches whose outcome it decides.
 	for _, c := range g.clients {
 		visible := true
 		for _, r := range slices.Backward(c.sent) {

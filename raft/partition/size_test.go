@@ -68,10 +68,15 @@ func TestBytesMatchesStoredBatches(t *testing.T) {
 		for _, b := range s.visibleBatches() {
 			want += int64(len(b))
 		}
+
 		before := s.p.Bytes()
 		s.restart()
-		if after := s.p.Bytes(); before != want || after != want {
-			t.Errorf("%s: got %d bytes, and %d after a restart, want %d", step, before, after, want)
+
+		if before != want {
+			t.Errorf("%s: bytes = %v, want %v", step, before, want)
+		}
+		if got := s.p.Bytes(); got != want {
+			t.Errorf("%s: bytes after a restart = %v, want %v", step, got, want)
 		}
 	}
 	produce := func(batches, bytes int) {
@@ -79,18 +84,23 @@ func TestBytesMatchesStoredBatches(t *testing.T) {
 			s.commitBatch(batch.Build([]batch.Record{{Key: []byte("k"), Value: make([]byte, bytes)}}))
 		}
 	}
+
 	check("empty log")
+
 	produce(8, 3*minSegmentBytes)
 	check("batches above the segment size")
+
 	plan, ok := s.p.PlanCompaction(eagerPolicy, 1)
 	if !ok {
 		t.Fatal("no compaction was planned")
 	}
 	s.stageEntries(s.compact(plan, 1<<20))
 	check("compacted")
+
 	produce(8, 3*minSegmentBytes)
 	produce(1, 100)
 	check("appended after compaction")
+
 	for s.p.Start() < s.p.HighWatermark() {
 		s.trim(s.p.Start() + 1)
 		check("trimmed")

@@ -25,22 +25,38 @@ func newPopulatedReplica(t tester) *singleReplica {
 
 func TestSnapshotRoundTrip(t *testing.T) {
 	s := newPopulatedReplica(t)
-	want := s.p.Snapshot()
-	p := New(Limits{})
-	if err := p.Restore(want); err != nil {
-		t.Fatal(err)
+
+	p := restoredCopy(t, s.p)
+
+	if got := p.HighWatermark(); got != 13 {
+		t.Errorf("high watermark = %v, want 13", got)
 	}
-	if !bytes.Equal(p.Snapshot(), want) {
-		t.Fatal("snapshot changed in a round trip")
+	if got := p.Start(); got != 5 {
+		t.Errorf("log start = %v, want 5", got)
 	}
-	if p.HighWatermark() != 13 || p.Start() != 5 || p.End() != 13 || p.MaxTimestamp() != 11000 ||
-		p.Reclaimable() != s.p.Reclaimable() {
-		t.Fatalf("[%d, %d), end %d, time %d", p.Start(), p.HighWatermark(), p.End(), p.MaxTimestamp())
+	if got := p.End(); got != 13 {
+		t.Errorf("log end = %v, want 13", got)
 	}
+	if got := p.MaxTimestamp(); got != 11000 {
+		t.Errorf("maximum timestamp = %v, want 11000", got)
+	}
+	if got := p.Reclaimable(); got != s.p.Reclaimable() {
+		t.Errorf("reclaimable index = %v, want %v", got, s.p.Reclaimable())
+	}
+
+	// An empty snapshot restores the initial state.
 	for _, empty := range [][]byte{nil, {}} {
-		if err := p.Restore(empty); err != nil || p.HighWatermark() != 0 || p.End() != 0 ||
-			!bytes.Equal(p.Snapshot(), New(Limits{}).Snapshot()) {
-			t.Fatalf("empty snapshot did not restore the initial state: %v", err)
+		if err := p.Restore(empty); err != nil {
+			t.Fatal(err)
+		}
+		if got := p.HighWatermark(); got != 0 {
+			t.Errorf("high watermark after an empty snapshot = %v, want 0", got)
+		}
+		if got := p.End(); got != 0 {
+			t.Errorf("log end after an empty snapshot = %v, want 0", got)
+		}
+		if got, want := p.Snapshot(), New(Limits{}).Snapshot(); !bytes.Equal(got, want) {
+			t.Errorf("state after an empty snapshot = %x, want %x", got, want)
 		}
 	}
 }
@@ -51,6 +67,8 @@ func TestRestoredReplicaAppliesIdentically(t *testing.T) {
 	proptest.Check(t, longtest.Size(10, 100), func(t *rapid.T) {
 		s := newSingleReplica(t, Limits{})
 		s.p.segments.targetBytes = 150
+
+		// Build a log, and record the snapshot at each index.
 		states := [][]byte{nil, nil}
 		recordState := func() { states = append(states, s.p.Snapshot()) }
 		now := int64(0)
@@ -66,6 +84,8 @@ func TestRestoredReplicaAppliesIdentically(t *testing.T) {
 				recordState()
 			}
 		}
+
+		// Replay the log from a random snapshot.
 		from := 2 + uniformByte.Draw(t, "from")*(len(s.log)-2)/256
 		restored := New(Limits{})
 		if err := restored.Restore(states[from]); err != nil {
@@ -90,8 +110,13 @@ func TestRestoreDiscardsUncommittedTail(t *testing.T) {
 	snapshot := s.p.Snapshot()
 	s.stage(plainBatch("not committed"))
 	s.propose()
-	if err := s.p.Restore(snapshot); err != nil || s.p.End() != 13 {
-		t.Fatalf("got log end %d, want 13: %v", s.p.End(), err)
+
+	if err := s.p.Restore(snapshot); err != nil {
+		t.Fatal(err)
+	}
+
+	if got := s.p.End(); got != 13 {
+		t.Errorf("log end = %v, want 13", got)
 	}
 }
 
@@ -102,9 +127,11 @@ func TestRestoreRejectsMalformedSnapshot(t *testing.T) {
 			t.Fatalf("snapshot truncated to %d of %d bytes was accepted", n, len(valid))
 		}
 	}
+
 	if New(Limits{}).Restore(append(bytes.Clone(valid), 0)) == nil {
 		t.Fatal("snapshot with a trailing byte was accepted")
 	}
+
 	if New(Limits{}).Restore([]byte{snapshotVersion + 1, 0}) == nil {
 		t.Fatal("unknown snapshot version was accepted")
 	}
@@ -118,10 +145,7 @@ func FuzzRestore(f *testing.F) {
 		if p.Restore(b) != nil || len(b) == 0 {
 			return
 		}
-		restored := New(Limits{})
-		if err := restored.Restore(p.Snapshot()); err != nil || !bytes.Equal(restored.Snapshot(), p.Snapshot()) {
-			t.Fatalf("accepted snapshot does not round-trip: %v", err)
-		}
+		restoredCopy(t, p)
 	})
 }
 
@@ -135,11 +159,15 @@ func FuzzAppend(f *testing.F) {
 		if p.Append(1, 1, data) != nil {
 			return
 		}
+
 		// Only Apply can check a compaction entry, because it depends on the applied state.
 		h, _, _ := ParseHeader(data)
 		mayFail := h.Kind == KindRetained || h.Kind == KindCompactionEnd
-		if _, err := p.Apply(1, 1, data); err != nil && !mayFail || p.HighWatermark() < 0 {
-			t.Fatalf("apply accepted entry: %v, high watermark %d", err, p.HighWatermark())
+		if _, err := p.Apply(1, 1, data); err != nil && !mayFail {
+			t.Fatalf("Apply rejected an entry that Append accepted: %v", err)
+		}
+		if got := p.HighWatermark(); got < 0 {
+			t.Fatalf("high watermark = %d, want at least 0", got)
 		}
 	})
 }
