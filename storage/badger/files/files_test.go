@@ -15,6 +15,7 @@ func TestUnreadableDirectoryReturnsError(t *testing.T) {
 	if err := os.WriteFile(dir, nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
+
 	if all, err := List(dir, "*.mem"); err == nil {
 		t.Errorf("List = %v, want an error", all)
 	}
@@ -39,12 +40,18 @@ func TestFilesAreListedByAge(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	want := []string{
 		filepath.Join(dir, "99999.mem"), filepath.Join(dir, "100000.mem"), filepath.Join(dir, "100001.mem"),
 	}
-	if all, err := List(dir, "*.mem"); err != nil || !slices.Equal(all, want) {
-		t.Errorf("%v, %v, want %v", all, err, want)
+	all, err := List(dir, "*.mem")
+	if err != nil {
+		t.Fatalf("List: %v", err)
 	}
+	if !slices.Equal(all, want) {
+		t.Errorf("List = %v, want %v", all, want)
+	}
+
 	if newest := Newest(dir, "*.mem"); newest != want[2] {
 		t.Errorf("Newest = %s, want 100001.mem", newest)
 	}

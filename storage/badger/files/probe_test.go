@@ -15,6 +15,7 @@ func TestRecoverFault(t *testing.T) {
 	if err := os.WriteFile(path, make([]byte, 64<<10), 0o600); err != nil {
 		t.Fatal(err)
 	}
+
 	f, err := os.Open(path)
 	if err != nil {
 		t.Fatal(err)
@@ -25,16 +26,20 @@ func TestRecoverFault(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer unix.Munmap(m)
+
 	read := func() { touchPages(m) }
 	if err := recoverFault(read); err != nil {
 		t.Errorf("read intact file: %v", err)
 	}
+
 	if err := os.Truncate(path, 16<<10); err != nil {
 		t.Fatal(err)
 	}
 	if err := recoverFault(read); !errors.Is(err, unix.EIO) {
 		t.Errorf("read truncated file = %v, want EIO", err)
 	}
+
+	// Other panics must propagate.
 	defer func() {
 		if recover() == nil {
 			t.Error("recoverFault swallowed an unrelated panic")

@@ -19,12 +19,14 @@ func TestDiscardUnsyncedSkipsTmpfs(t *testing.T) {
 	}
 	defer unix.Unmount(dir, unix.MNT_DETACH)
 	if !isMemoryFS(dir) {
-		t.Error("tmpfs is not recognised")
+		t.Error("isMemoryFS = false for tmpfs, want true")
 	}
+
 	log := filepath.Join(dir, "000001.vlog")
 	if err := os.WriteFile(log, bytes.Repeat([]byte{7}, 700<<10), 0o600); err != nil {
 		t.Fatal(err)
 	}
+
 	if err := DiscardUnsynced(dir); err != nil {
 		t.Errorf("DiscardUnsynced on nearly full tmpfs: %v", err)
 	}

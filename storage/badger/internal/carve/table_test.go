@@ -32,9 +32,13 @@ func TestCorrectTableRestoresOneBitButNotTwo(t *testing.T) {
 	for bit := 0; bit < 8*len(intact); bit += stride {
 		data := bytes.Clone(intact)
 		flipBit(data, bit)
-		if !CorrectTable(data) || !bytes.Equal(data, intact) {
-			t.Fatalf("bit %d of %d was not corrected", bit, 8*len(data))
+		if !CorrectTable(data) {
+			t.Fatalf("CorrectTable = false after flipping bit %d of %d, want true", bit, 8*len(data))
 		}
+		if !bytes.Equal(data, intact) {
+			t.Fatalf("the table differs from the original after the correction of bit %d", bit)
+		}
+
 		flipBit(data, bit)
 		flipBit(data, bit^1)
 		if CorrectTable(data) {
@@ -46,15 +50,21 @@ func TestCorrectTableRestoresOneBitButNotTwo(t *testing.T) {
 func TestReadTableReportsEveryMissingKey(t *testing.T) {
 	intact := buildTable()
 	for at := range len(intact) - 20 {
-		data, found := bytes.Clone(intact), map[string]bool{}
+		data := bytes.Clone(intact)
 		clear(data[at : at+20])
+
+		found := map[string]bool{}
 		lost := ReadTable(data, func(key []byte, v y.ValueStruct) {
 			found[string(v.Value)] = bytes.Equal(key, y.KeyWithTs(v.Value, 7))
 		})
+
+		if len(found) < testKeys/2 {
+			t.Fatalf("zeros at byte %d: found %d keys, want at least %d", at, len(found), testKeys/2)
+		}
 		for i := range testKeys {
 			contains := func(r KeyRange) bool { return r.First <= testKey(i) && testKey(i) <= r.Last }
-			if len(found) < testKeys/2 || !found[testKey(i)] && !slices.ContainsFunc(lost, contains) {
-				t.Fatalf("zeros at byte %d: got keys %v and lost ranges %q", at, found, lost)
+			if !found[testKey(i)] && !slices.ContainsFunc(lost, contains) {
+				t.Fatalf("zeros at byte %d: %s was neither found nor in the lost ranges %q", at, testKey(i), lost)
 			}
 		}
 	}

@@ -3,6 +3,7 @@
 package compat
 
 import (
+	"fmt"
 	"os"
 	"strings"
 	"testing"
@@ -12,38 +13,44 @@ import (
 
 // Each test in this file asserts that a Badger defect still exists, and fails once it is fixed.
 
-func expectDefect(t *testing.T, present bool, err error) {
+// expectDefect fails the test unless the defect is present. The format describes the observation.
+func expectDefect(t *testing.T, present bool, format string, args ...any) {
 	t.Helper()
 	if !present {
-		t.Errorf("the Badger defect no longer reproduces (error: %v); review its workaround in ADR 9", err)
+		t.Errorf("the Badger defect no longer reproduces: %s; review its workaround in ADR 9",
+			fmt.Sprintf(format, args...))
 	}
 }
 
 func TestDefectCompactionIgnoresWriteError(t *testing.T) {
 	f := newFixture(t)
 	f.openForCompaction("first")
+
 	unblock := f.blockCreation("000002.sst")
 	err := f.db.Close()
 	unblock()
+
 	f.openWith()
-	expectDefect(t, f.lost("first"), err)
+	expectDefect(t, f.lost("first"), "the key survived the compaction (Close: %v), want it lost", err)
 }
 
 func TestDefectManifestErrorDeletesReferencedTables(t *testing.T) {
 	f := newFixture(t)
 	f.compactWithFailedManifestSync()
+
 	err := f.open()
-	expectDefect(t, err != nil && strings.Contains(err.Error(), "file does not exist for table 2"), err)
+	tableMissing := err != nil && strings.Contains(err.Error(), "file does not exist for table 2")
+	expectDefect(t, tableMissing, "Open returned %v, want an error about the missing table 2", err)
 }
 
 func TestDefectCommitIgnoresSyncError(t *testing.T) {
 	err := newFixture(t).commitWithFailedSync()
-	expectDefect(t, err == nil, err)
+	expectDefect(t, err == nil, "the commit returned %v, want nil", err)
 }
 
 func TestDefectMemtableDeleteErrorIgnored(t *testing.T) {
 	err := newFixture(t).closeWithFailedMemtableDelete()
-	expectDefect(t, err == nil, err)
+	expectDefect(t, err == nil, "Close returned %v, want nil", err)
 }
 
 func TestDefectReadErrorReturnsEmptyValue(t *testing.T) {
@@ -51,9 +58,11 @@ func TestDefectReadErrorReturnsEmptyValue(t *testing.T) {
 	f.openWith("first", "second", "third")
 	f.must(f.db.Close())
 	f.must(os.Remove(f.path("000001.vlog")))
+
 	f.openWith()
 	value, err := f.get("first")
-	expectDefect(t, err == nil && len(value) == 0, err)
+	expectDefect(t, err == nil, "the read returned the error %v, want nil", err)
+	expectDefect(t, len(value) == 0, "the value has %d bytes, want 0", len(value))
 }
 
 func TestDefectOpenTruncatesCorruptMemtableWAL(t *testing.T) {
@@ -61,8 +70,8 @@ func TestDefectOpenTruncatesCorruptMemtableWAL(t *testing.T) {
 	running.openWith("first", "second")
 	crashed.must(os.CopyFS(crashed.opts.Dir, os.DirFS(running.opts.Dir)))
 	crashed.corruptEntry("00001.mem", "first")
-	err := crashed.open()
-	expectDefect(t, err == nil && crashed.lost("second"), err)
+
+	crashed.expectOpenLoses("second")
 }
 
 func TestDefectOpenTruncatesCorruptValueLog(t *testing.T) {
@@ -71,8 +80,8 @@ func TestDefectOpenTruncatesCorruptValueLog(t *testing.T) {
 	f.openWith("first", "second")
 	f.must(f.db.Close())
 	f.corruptEntry("000001.vlog", "first")
-	err := f.open()
-	expectDefect(t, err == nil && f.lost("second"), err)
+
+	f.expectOpenLoses("second")
 }
 
 func TestDefectOpenTruncatesCorruptManifest(t *testing.T) {
@@ -81,6 +90,16 @@ func TestDefectOpenTruncatesCorruptManifest(t *testing.T) {
 	record := len(f.readFile(badger.ManifestFilename)) // Close appends the record for table 1 here
 	f.must(f.db.Close())
 	f.corrupt(badger.ManifestFilename, record+3) // the low byte of the record length
+
+	f.expectOpenLoses("first")
+}
+
+// expectOpenLoses checks that the corrupt database opens without an error and without the key.
+func (f *fixture) expectOpenLoses(key string) {
+	f.t.Helper()
 	err := f.open()
-	expectDefect(t, err == nil && f.lost("first"), err)
+	expectDefect(f.t, err == nil, "Open returned %v, want nil", err)
+	if err == nil {
+		expectDefect(f.t, f.lost(key), "key %q survived, want it lost", key)
+	}
 }

@@ -152,10 +152,12 @@ func (f *fixture) commitWithFailedSync() error {
 	file := *fields.mmapFile.addr(valueLogFile(f.db, 1))
 	aligned := file.Data
 	defer func() { file.Data = aligned }()
+
 	file.Data = aligned[1:]
 	if file.Sync() == nil {
 		f.t.Fatal("msync accepted a misaligned address")
 	}
+
 	return f.put("first")
 }
 
@@ -181,10 +183,12 @@ func (f *fixture) closeWithFailedMemtableDelete() error {
 func (f *fixture) closeWithFailedFlush() error {
 	f.openWith("first")
 	unblock := f.blockCreation("000001.sst")
+
 	closed := make(chan error, 1)
 	go func() { closed <- f.db.Close() }()
 	f.waitFor(Event{Kind: FlushFailed})
 	unblock()
+
 	select {
 	case err := <-closed:
 		return err

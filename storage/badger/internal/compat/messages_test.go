@@ -26,14 +26,17 @@ func TestMessagesMatchBadger(t *testing.T) {
 			f.waitFor(Event{Kind: WriteFailed}) // logged after the commit returns
 		}},
 	}
+
 	for _, m := range messages {
 		t.Run(m.prefix, func(t *testing.T) {
 			tc, ok := cases[m.kind]
 			if !ok {
 				t.Fatal("no test case triggers this message")
 			}
+
 			f := newFixture(t)
 			tc.trigger(f)
+
 			if want := (Event{Kind: m.kind, Keys: tc.keys}); !f.logged(want) {
 				t.Errorf("Badger logged no message that parses as %+v", want)
 			}

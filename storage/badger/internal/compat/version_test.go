@@ -31,29 +31,50 @@ func TestCheckVersion(t *testing.T) {
 		vendor  = "/app/vendor/" + badgerModule
 		unknown = "cannot determine"
 	)
+
 	for _, tc := range []struct {
 		name         string
 		info         *debug.BuildInfo
 		dir, wantErr string
 	}{
-		{"tested", app(testedVersion, nil), vendor, ""},
-		{"newer", app(newer, nil), vendor, newer},
-		{"pinned by replace", app(newer, module(badgerModule, testedVersion)), "", ""},
-		{"upgraded by replace", app(testedVersion, module(badgerModule, newer)), trimmed, newer},
-		{"fork", app(testedVersion, module("example.com/fork", testedVersion)), trimmed, "example.com/fork"},
-		{"directory", app(testedVersion, module("../badger", "(devel)")), trimmed, "replaced by ../badger"},
-		{"workspace", app("(devel)", nil), "/src/badger", "(devel)"},
-		{"test", test, cache + testedVersion, ""},
-		{"test with trimpath", test, trimmed, ""},
-		{"test with newer", test, cache + newer, newer},
-		{"test with directory", test, "/src/badger", unknown},
-		{"test with vendor", test, vendor, ""},
-		{"no build info", nil, cache + testedVersion, ""},
-		{"no build info with vendor", nil, vendor, unknown},
+		{name: "tested", info: app(testedVersion, nil), dir: vendor},
+		{name: "newer", info: app(newer, nil), dir: vendor, wantErr: newer},
+		{name: "pinned by replace", info: app(newer, module(badgerModule, testedVersion))},
+		{
+			name:    "upgraded by replace",
+			info:    app(testedVersion, module(badgerModule, newer)),
+			dir:     trimmed,
+			wantErr: newer,
+		},
+		{
+			name:    "fork",
+			info:    app(testedVersion, module("example.com/fork", testedVersion)),
+			dir:     trimmed,
+			wantErr: "example.com/fork",
+		},
+		{
+			name:    "directory",
+			info:    app(testedVersion, module("../badger", "(devel)")),
+			dir:     trimmed,
+			wantErr: "replaced by ../badger",
+		},
+		{name: "workspace", info: app("(devel)", nil), dir: "/src/badger", wantErr: "(devel)"},
+		{name: "test", info: test, dir: cache + testedVersion},
+		{name: "test with trimpath", info: test, dir: trimmed},
+		{name: "test with newer", info: test, dir: cache + newer, wantErr: newer},
+		{name: "test with directory", info: test, dir: "/src/badger", wantErr: unknown},
+		{name: "test with vendor", info: test, dir: vendor},
+		{name: "no build info", dir: cache + testedVersion},
+		{name: "no build info with vendor", dir: vendor, wantErr: unknown},
 	} {
 		err := checkVersion(tc.info, tc.dir)
-		if (err == nil) != (tc.wantErr == "") || err != nil && !strings.Contains(err.Error(), tc.wantErr) {
-			t.Errorf("%s: got error %v, want %q", tc.name, err, tc.wantErr)
+
+		if tc.wantErr == "" {
+			if err != nil {
+				t.Errorf("%s: got error %v, want nil", tc.name, err)
+			}
+		} else if err == nil || !strings.Contains(err.Error(), tc.wantErr) {
+			t.Errorf("%s: got error %v, want one containing %q", tc.name, err, tc.wantErr)
 		}
 	}
 }
@@ -66,6 +87,7 @@ func TestResolveLayoutReportsMismatch(t *testing.T) {
 		"expected atomic.Uint": struct{ isClosed bool }{true},
 	} {
 		_, err := resolveLayout(reflect.TypeOf(db), reflect.TypeFor[badger.Txn](), reflect.TypeFor[badger.Item]())
+
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%T: got error %v, want %q", db, err, want)
 		}

@@ -26,8 +26,10 @@ func appendAndVerify(t *testing.T, a *Appender, sources ...Source) {
 	defer r.Close()
 	for i, l := range locations {
 		got := make([]byte, l.Bytes)
-		if err := r.ReadAt(l, got, 0); err != nil || !bytes.Equal(got, bytes.Join(sources[i].Parts, nil)) {
-			t.Errorf("extent %d at %+v differs from its source (error: %v)", i, l, err)
+		if err := r.ReadAt(l, got, 0); err != nil {
+			t.Errorf("read extent %d at %+v: %v", i, l, err)
+		} else if !bytes.Equal(got, bytes.Join(sources[i].Parts, nil)) {
+			t.Errorf("extent %d at %+v differs from its source", i, l)
 		}
 	}
 }
@@ -98,7 +100,12 @@ func TestDirectWriterFallsBackAfterRejectedWrite(t *testing.T) {
 	if err := w.write([][]byte{want}, 0); err != nil {
 		t.Fatal(err)
 	}
-	if got, err := os.ReadFile(f.Name()); err != nil || !bytes.Equal(got, want) {
-		t.Errorf("got %q and error %v, want %q", got, err, want)
+
+	got, err := os.ReadFile(f.Name())
+	if err != nil {
+		t.Fatal(err)
+	}
+	if !bytes.Equal(got, want) {
+		t.Errorf("the file contains %q, want %q", got, want)
 	}
 }

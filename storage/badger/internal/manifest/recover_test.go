@@ -35,21 +35,25 @@ func newDirWithOneTable(t *testing.T, version uint64) string {
 func TestRecoverIgnoresReusedTableID(t *testing.T) {
 	flushed, err := os.ReadFile(table.NewFilename(1, newDirWithOneTable(t, 2)))
 	must(t, err)
+
 	for _, c := range []struct {
 		name                 string
 		revertedBeforeExit   bool
 		manifestTail, reused []byte
 	}{
-		{"reverted by the watcher", true, nil, flushed},
-		{"reverted at startup", false, nil, flushed},
-		{"torn revert", false, []byte{0, 0, 0, 9, 1}, flushed},
-		{"unwritten revert", false, make([]byte, 20), flushed},
-		{"unwritten table", true, nil, make([]byte, len(flushed))},
+		{name: "reverted by the watcher", revertedBeforeExit: true, reused: flushed},
+		{name: "reverted at startup", reused: flushed},
+		{name: "torn revert", manifestTail: []byte{0, 0, 0, 9, 1}, reused: flushed},
+		{name: "unwritten revert", manifestTail: make([]byte, 20), reused: flushed},
+		{name: "unwritten table", revertedBeforeExit: true, reused: make([]byte, len(flushed))},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			dir := newDirWithOneTable(t, 1)
 			_, inputs := mustReadManifest(t, dir)
-			outputs, path := tableSet{2: {Id: 2, Level: 6}}, table.NewFilename(2, dir)
+			outputs := tableSet{2: {Id: 2, Level: 6}}
+			path := table.NewFilename(2, dir)
+
+			// Record a compaction of table 1 into table 2, which the watcher or Recover reverts.
 			manifest, err := os.OpenFile(filepath.Join(dir, badger.ManifestFilename), os.O_RDWR|os.O_APPEND, 0)
 			must(t, err)
 			must(t, revertChange(manifest, outputs, inputs))
@@ -63,13 +67,19 @@ func TestRecoverIgnoresReusedTableID(t *testing.T) {
 			_, err = Recover(dir, assumeIntact)
 			must(t, err)
 
+			// The flush reuses the ID, and the process restarts again.
 			must(t, os.WriteFile(path, c.reused, 0o600))
 			_, err = Recover(dir, assumeIntact)
 			must(t, err)
+
 			db, closeIt := openWatchedDB(t, dir)
 			defer closeIt()
-			if got := db.Tables(); len(got) != 1 || got[0].ID != 1 {
-				t.Errorf("got tables %+v, want only table 1", got)
+			tables := db.Tables()
+			if len(tables) != 1 {
+				t.Fatalf("got tables %+v, want only table 1", tables)
+			}
+			if got := tables[0].ID; got != 1 {
+				t.Errorf("table ID = %v, want 1", got)
 			}
 		})
 	}

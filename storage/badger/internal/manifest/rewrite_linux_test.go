@@ -38,6 +38,7 @@ func rewriteChildMain(dir string) {
 			os.Exit(1)
 		}
 	}
+
 	w, err := New(dir, exitOnError)
 	exitOnError(err)
 	db, err := badger.OpenManaged(
@@ -45,6 +46,7 @@ func rewriteChildMain(dir string) {
 			WithMemTableSize(1 << 20).WithValueThreshold(1 << 10))
 	exitOnError(err)
 	compat.SetManifestRewriteThreshold(db, 0)
+
 	for ts := uint64(1); ts <= 900; ts++ {
 		txn := db.NewTransactionAt(ts-1, true)
 		for i := range 20 {
@@ -56,6 +58,7 @@ func rewriteChildMain(dir string) {
 			exitOnError(db.Flatten(1))
 		}
 	}
+
 	exitOnError(db.Close())
 	w.Stop()
 	os.Exit(0)
@@ -65,14 +68,18 @@ func rewriteChildMain(dir string) {
 // deletes tables that the new manifest references.
 func TestRecoverAfterFailedManifestRewrite(t *testing.T) {
 	longtest.Require(t)
+
+	// Count the system calls of a run without faults, then fail each open of the manifest.
 	counts := runRewriteChild(t, t.TempDir(), "", 0)
 	if counts["rename MANIFEST"] < 2 {
-		t.Fatalf("manifest was not rewritten: %v", counts)
+		t.Fatalf("want at least 2 renames of the manifest, got the calls %v", counts)
 	}
+
 	for n := range counts["open MANIFEST"] {
 		t.Run(fmt.Sprint(n+1), func(t *testing.T) {
 			dir := t.TempDir()
 			runRewriteChild(t, dir, "open MANIFEST", n+1)
+
 			dir = filepath.Join(dir, "store")
 			if _, err := Recover(dir, assumeIntact); err != nil {
 				t.Fatal(err)
@@ -91,19 +98,23 @@ func runRewriteChild(t *testing.T, dir, call string, number int) map[string]int 
 	if err := os.Mkdir(dir, 0o700); err != nil {
 		t.Fatal(err)
 	}
+
 	program := exec.Command(os.Args[0])
 	program.Env = append(os.Environ(), rewriteDirEnv+"="+dir)
 	program.Stderr = t.Output()
+
 	counts := map[string]int{}
 	var mu sync.Mutex
 	err := syscallfault.Start(program, func(c syscallfault.Call) unix.Errno {
 		if !strings.HasPrefix(c.Path, dir) {
 			return 0
 		}
+
 		mu.Lock()
 		defer mu.Unlock()
 		name := c.Name + " " + filepath.Base(c.Path)
-		if counts[name]++; name == call && counts[name] == number {
+		counts[name]++
+		if name == call && counts[name] == number {
 			return unix.EIO
 		}
 		return 0
@@ -114,6 +125,7 @@ func runRewriteChild(t *testing.T, dir, call string, number int) map[string]int 
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	_ = program.Wait()
 	mu.Lock()
 	defer mu.Unlock()

@@ -17,10 +17,11 @@ import (
 // openWatchedDB opens a Badger database with a Watcher.
 func openWatchedDB(t *testing.T, dir string) (db *badger.DB, closeIt func()) {
 	t.Helper()
-	w, err := New(dir, func(err error) { t.Errorf("failed: %v", err) })
+	w, err := New(dir, func(err error) { t.Errorf("the watcher reported a failure: %v", err) })
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	o := badger.DefaultOptions(dir).WithLogger(nil).WithCompression(options.None).WithNumLevelZeroTables(1).
 		WithMemTableSize(1 << 20).WithValueThreshold(1 << 10).WithBaseTableSize(64 << 10).WithBaseLevelSize(256 << 10)
 	if db, err = badger.OpenManaged(o); err != nil {
@@ -40,6 +41,7 @@ func TestWatcherAcceptsValidCompactions(t *testing.T) {
 	dir := t.TempDir()
 	random := rand.New(rand.NewPCG(1, 2))
 	ts, discard := uint64(0), uint64(0)
+
 	for range 6 {
 		db, closeIt := openWatchedDB(t, dir)
 		for range 300 {
@@ -50,6 +52,7 @@ func TestWatcherAcceptsValidCompactions(t *testing.T) {
 				db.SetDiscardTs(discard)
 			}
 		}
+
 		if random.IntN(2) == 0 {
 			if err := db.Flatten(2); err != nil {
 				t.Fatal(err)
@@ -57,8 +60,13 @@ func TestWatcherAcceptsValidCompactions(t *testing.T) {
 		}
 		closeIt()
 	}
-	if _, now := mustReadManifest(t, dir); len(now) == 0 || now[1] != nil {
-		t.Fatal("nothing was compacted")
+
+	_, now := mustReadManifest(t, dir)
+	if len(now) == 0 {
+		t.Fatal("the manifest has no tables")
+	}
+	if now[1] != nil {
+		t.Fatal("table 1 still exists, want it to be compacted")
 	}
 }
 
@@ -94,80 +102,80 @@ func mustReadManifest(t *testing.T, dir string) (before, now tableSet) {
 	return before, now
 }
 
+// removeTables appends a change to the manifest that removes the tables without replacement.
+func removeTables(t *testing.T, dir string, tables tableSet) {
+	t.Helper()
+	manifest, err := os.OpenFile(filepath.Join(dir, badger.ManifestFilename), os.O_RDWR|os.O_APPEND, 0)
+	must(t, err)
+	must(t, revertChange(manifest, tableSet{}, tables), manifest.Close())
+}
+
+// expectRecover runs Recover and checks whether it reverted a change.
+func expectRecover(t *testing.T, step, dir string, wantReverted bool) {
+	t.Helper()
+	reverted, err := Recover(dir, assumeIntact)
+	if err != nil {
+		t.Fatalf("%s: Recover: %v", step, err)
+	}
+	if reverted != wantReverted {
+		t.Fatalf("%s: reverted = %v, want %v", step, reverted, wantReverted)
+	}
+}
+
 // The test simulates a crash before the verification of a change that removes a table without
 // replacement.
 func TestRecoverRevertsLossyChange(t *testing.T) {
-	dir := t.TempDir()
-	db, closeIt := openWatchedDB(t, dir)
-	commitRandomKeys(t, db, 1, rand.New(rand.NewPCG(1, 2)))
-	closeIt()
+	dir := newDirWithOneTable(t, 1)
 	_, original := mustReadManifest(t, dir)
-	if reverted, err := Recover(dir, assumeIntact); reverted || err != nil {
-		t.Fatalf("Recover on a valid manifest = %v, %v; want false", reverted, err)
+	expectRecover(t, "valid manifest", dir, false)
+
+	removeTables(t, dir, original)
+	expectRecover(t, "lossy change", dir, true)
+	expectRecover(t, "second recovery", dir, false)
+
+	_, now := mustReadManifest(t, dir)
+	if got := len(now); got != 1 {
+		t.Errorf("tables in the manifest = %v, want 1", got)
 	}
-	manifest, err := os.OpenFile(filepath.Join(dir, badger.ManifestFilename), os.O_RDWR|os.O_APPEND, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
-	clearErr := revertChange(manifest, tableSet{}, original)
-	if err := errors.Join(clearErr, manifest.Close()); err != nil {
-		t.Fatal(err)
-	}
-	for _, want := range []bool{true, false} {
-		if reverted, err := Recover(dir, assumeIntact); reverted != want || err != nil {
-			t.Fatalf("reverted = %v, want %v: %v", reverted, want, err)
-		}
-	}
-	if _, now := mustReadManifest(t, dir); len(now) != 1 || len(now.without(original)) > 0 {
-		t.Errorf("manifest has tables %v, want %v", now, original)
+	if extra := now.without(original); len(extra) > 0 {
+		t.Errorf("the manifest has tables %v, want only %v", extra, original)
 	}
 }
 
 // The test simulates a crash while Badger deletes an obsolete table, which it truncates first.
 func TestRecoverPreservesVerifiedChange(t *testing.T) {
-	dir := t.TempDir()
-	db, closeIt := openWatchedDB(t, dir)
-	commitRandomKeys(t, db, 1, rand.New(rand.NewPCG(1, 2)))
-	closeIt()
+	dir := newDirWithOneTable(t, 1)
 	_, original := mustReadManifest(t, dir)
-	manifest, err := os.OpenFile(filepath.Join(dir, badger.ManifestFilename), os.O_RDWR|os.O_APPEND, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
-	clearErr := revertChange(manifest, tableSet{}, original)
-	if err := errors.Join(clearErr, manifest.Close()); err != nil {
-		t.Fatal(err)
-	}
+	removeTables(t, dir, original)
 	for id := range original {
-		if err := os.Truncate(table.NewFilename(id, dir), 0); err != nil {
-			t.Fatal(err)
-		}
+		must(t, os.Truncate(table.NewFilename(id, dir), 0))
 	}
-	if reverted, err := Recover(dir, assumeIntact); reverted || err != nil {
-		t.Errorf("Recover = %v, %v; want false", reverted, err)
-	}
+
+	expectRecover(t, "truncated inputs", dir, false)
 }
 
 // Outputs are known to be complete only if no other table is pending.
 func TestMarkWritten(t *testing.T) {
 	w := &Watcher{pending: map[uint64]int{}}
 	for _, step := range []struct {
+		name             string
 		started, outputs []uint64
 		known            bool
 	}{
-		{started: []uint64{10, 20}, outputs: []uint64{20, 10}, known: true},
-		{started: nil, outputs: nil, known: false},
-		{started: []uint64{10, 10, 30}, outputs: []uint64{10}, known: false}, // concurrent compaction
-		{started: nil, outputs: []uint64{30, 10}, known: true},
-		{started: nil, outputs: []uint64{5}, known: false}, // TableStarted was not called
-		{started: []uint64{7}, outputs: nil, known: false}, // failed write
-		{started: []uint64{8}, outputs: []uint64{8}, known: false},
+		{name: "all started tables", started: []uint64{10, 20}, outputs: []uint64{20, 10}, known: true},
+		{name: "no tables", known: false},
+		{name: "concurrent compaction", started: []uint64{10, 10, 30}, outputs: []uint64{10}, known: false},
+		{name: "end of the concurrent compaction", outputs: []uint64{30, 10}, known: true},
+		{name: "TableStarted was not called", outputs: []uint64{5}, known: false},
+		{name: "failed write", started: []uint64{7}, known: false},
+		{name: "after the failed write", started: []uint64{8}, outputs: []uint64{8}, known: false},
 	} {
 		for _, keys := range step.started {
 			w.TableStarted(keys)
 		}
+
 		if known := w.markWritten(&tableReader{counts: step.outputs}); known != step.known {
-			t.Errorf("%+v: known %v", step, known)
+			t.Errorf("%s: markWritten = %t, want %t", step.name, known, step.known)
 		}
 	}
 }
@@ -183,6 +191,8 @@ func TestManifestIgnoresTruncatedRecord(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer manifest.Close()
+
+	// The first record creates table 1, and the second replaces it with table 2.
 	one, two := tableSet{1: &pb.ManifestChange{Id: 1, Level: 3}}, tableSet{2: &pb.ManifestChange{Id: 2}}
 	if err := errors.Join(revertChange(manifest, one, tableSet{}), revertChange(manifest, two, one)); err != nil {
 		t.Fatal(err)
@@ -191,14 +201,32 @@ func TestManifestIgnoresTruncatedRecord(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if before, now, err := readManifest(manifest); err != nil || before[1] == nil || now[1] != nil || now[2] == nil {
-		t.Errorf("read %v, then %v: %v", before, now, err)
+
+	before, now, err := readManifest(manifest)
+	must(t, err)
+	if before[1] == nil {
+		t.Errorf("previous tables = %v, want table 1", before)
 	}
+	if now[1] != nil {
+		t.Errorf("current tables = %v, want no table 1", now)
+	}
+	if now[2] == nil {
+		t.Errorf("current tables = %v, want table 2", now)
+	}
+
+	// Without its last byte, the second record has no effect.
 	if err := manifest.Truncate(info.Size() - 1); err != nil {
 		t.Fatal(err)
 	}
-	if before, now, err := readManifest(manifest); err != nil || len(before) > 0 || now[1].GetLevel() != 3 ||
-		now[2] != nil {
-		t.Errorf("after truncation: read %v, then %v: %v", before, now, err)
+	before, now, err = readManifest(manifest)
+	must(t, err)
+	if got := len(before); got != 0 {
+		t.Errorf("after truncation: previous tables = %v, want 0", got)
+	}
+	if got := now[1].GetLevel(); got != 3 {
+		t.Errorf("after truncation: level of table 1 = %v, want 3", got)
+	}
+	if got := now[2]; got != nil {
+		t.Errorf("after truncation: table 2 = %v, want nil", got)
 	}
 }

@@ -39,25 +39,31 @@ func onFullDisk(t *testing.T, f func(*testing.T, *disk)) {
 func (d *disk) setFree(bytes int64) { d.capacity.Store(d.ballastBytes() + bytes) }
 
 func TestEnsureReleasesOnlyNecessaryBallast(t *testing.T) {
-	for _, c := range []struct {
+	for name, c := range map[string]struct {
 		free, write, wantBallast int64 // MiB
 		running                  bool
 		wantErr                  error
 	}{
-		{free: 9, write: 1, wantBallast: 64},
-		{free: 8, write: 1, wantBallast: 59},
-		{write: 56, wantBallast: 0},
-		{write: 57, wantBallast: 64, wantErr: syscall.ENOSPC},
-		{running: true, write: 24, wantBallast: 32},
-		{running: true, write: 25, wantBallast: 64, wantErr: syscall.ENOSPC},
+		"enough space":                {free: 9, write: 1, wantBallast: 64},
+		"only the headroom is free":   {free: 8, write: 1, wantBallast: 59},
+		"startup uses all ballast":    {write: 56, wantBallast: 0},
+		"startup exceeds the ballast": {write: 57, wantBallast: 64, wantErr: syscall.ENOSPC},
+		"running uses half":           {running: true, write: 24, wantBallast: 32},
+		"running exceeds half":        {running: true, write: 25, wantBallast: 64, wantErr: syscall.ENOSPC},
 	} {
 		onFullDisk(t, func(t *testing.T, d *disk) {
 			d.setFree(c.free * mib)
 			if c.running {
 				d.FinishStartup()
 			}
-			if err := d.Ensure(c.write * mib); !errors.Is(err, c.wantErr) || d.ballastBytes() != c.wantBallast*mib {
-				t.Errorf("%+v: got error %v and %d MiB of ballast", c, err, d.ballastBytes()/mib)
+
+			err := d.Ensure(c.write * mib)
+
+			if !errors.Is(err, c.wantErr) {
+				t.Errorf("%s: got error %v, want %v", name, err, c.wantErr)
+			}
+			if got := d.ballastBytes(); got != c.wantBallast*mib {
+				t.Errorf("%s: ballast bytes = %v, want %v", name, got, c.wantBallast*mib)
 			}
 		})
 	}
@@ -71,41 +77,61 @@ func TestWaitBlocksWhileAnotherProgramTakesReleasedSpace(t *testing.T) {
 			d.Wait(mib)
 			returned.Add(1)
 		}()
+
+		// Another program takes all the space that the guard releases.
 		for range 100 {
 			time.Sleep(releaseDelay / 2) //nolint:forbidigo // advances the synctest clock
 			synctest.Wait()
 			d.setFree(0)
 		}
+
 		go func() {
 			d.WaitInBackground(mib)
 			returned.Add(1)
 		}()
 		synctest.Wait()
-		if returned.Load() != 0 || !d.IsBlocked() || d.ballastBytes() < 32*mib {
-			t.Errorf("%d calls returned, blocked is %t, ballast is %d", returned.Load(), d.IsBlocked(), d.ballastBytes())
+		if got := returned.Load(); got != 0 {
+			t.Errorf("calls that returned on a full disk = %v, want 0", got)
 		}
+		if got := d.IsBlocked(); !got {
+			t.Errorf("IsBlocked on a full disk = %v, want true", got)
+		}
+		if got := d.ballastBytes(); got < 32*mib {
+			t.Errorf("the ballast has %d bytes, want at least 32 MiB", got)
+		}
+
+		// Free space unblocks both calls.
 		d.setFree(9 * mib)
 		time.Sleep(2 * pollInterval) //nolint:forbidigo // advances the synctest clock
-		if returned.Load() != 2 || d.IsBlocked() {
-			t.Errorf("with free space, %d of 2 calls returned, and blocked is %t", returned.Load(), d.IsBlocked())
+		if got := returned.Load(); got != 2 {
+			t.Errorf("calls that returned with free space = %v, want 2", got)
+		}
+		if got := d.IsBlocked(); got {
+			t.Errorf("IsBlocked with free space = %v, want false", got)
 		}
 	})
 }
 
 func TestRetryRepeatsOnlyOnFullFileSystem(t *testing.T) {
-	for _, c := range []struct {
+	for name, c := range map[string]struct {
 		free        int64
 		first, want error
-	}{{0, syscall.ENOSPC, nil}, {0, syscall.EIO, syscall.EIO}, {9 * mib, syscall.ENOSPC, syscall.ENOSPC}} {
+	}{
+		"ENOSPC on a full disk":      {first: syscall.ENOSPC, want: nil},
+		"other error on a full disk": {first: syscall.EIO, want: syscall.EIO},
+		"ENOSPC with free space":     {free: 9 * mib, first: syscall.ENOSPC, want: syscall.ENOSPC},
+	} {
 		onFullDisk(t, func(t *testing.T, d *disk) {
 			d.setFree(c.free)
+
 			calls := 0
 			err := d.Retry(mib, func() error {
 				calls++
 				return []error{c.first, nil}[calls-1]
 			})
+
 			if !errors.Is(err, c.want) {
-				t.Errorf("%v with %d free bytes: got %v, want %v", c.first, c.free, err, c.want)
+				t.Errorf("%s: got error %v, want %v", name, err, c.want)
 			}
 		})
 	}
@@ -114,8 +140,11 @@ func TestRetryRepeatsOnlyOnFullFileSystem(t *testing.T) {
 func TestRestoreBallastGrowsAndShrinks(t *testing.T) {
 	onFullDisk(t, func(t *testing.T, d *disk) {
 		for _, want := range []int64{mib, 2*mib + 1} {
-			if err := d.RestoreBallast(want); err != nil || d.ballastBytes() != want {
-				t.Errorf("got %d bytes and error %v, want %d bytes", d.ballastBytes(), err, want)
+			if err := d.RestoreBallast(want); err != nil {
+				t.Errorf("RestoreBallast(%d): %v", want, err)
+			}
+			if got := d.ballastBytes(); got != want {
+				t.Errorf("ballast bytes = %v, want %v", got, want)
 			}
 		}
 	})

@@ -28,7 +28,7 @@ func TestWALDeleteErrorRestoresDeletedKey(t *testing.T) {
 
 		must(t, db.Update(func(txn *badger.Txn) error { return txn.Delete([]byte("key")) }))
 		if _, err := get(db, "key"); !errors.Is(err, badger.ErrKeyNotFound) {
-			t.Fatalf("Get after Delete: %v", err)
+			t.Fatalf("Get after Delete: got error %v, want ErrKeyNotFound", err)
 		}
 
 		// Later transactions advance the read watermark, so that compaction drops the tombstone.

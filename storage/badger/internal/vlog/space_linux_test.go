@@ -34,6 +34,7 @@ func newFixture(t *testing.T, old, total uint32) *fixture {
 		return files.PunchHole(file, offset, n)
 	}
 	t.Cleanup(func() { punchHole = files.PunchHole })
+
 	remove := func(number uint32) error { return os.Remove(f.path(number)) }
 	for n := range total {
 		err := os.WriteFile(files.ValueLogPath(dir, n+1), bytes.Repeat([]byte{1}, fileBytes), 0o600)
@@ -79,8 +80,10 @@ func (f *fixture) checkZeros(file uint32, ranges ...Range) {
 		clear(want[r.From:r.To])
 	}
 	got, err := os.ReadFile(f.path(file))
+	f.check(err)
 	if !bytes.Equal(got, want) {
-		f.t.Fatalf("file %d has %d zeros, want %v: %v", file, bytes.Count(got, []byte{0}), ranges, err)
+		f.t.Fatalf("file %d has %d zeros, want %d in the ranges %v",
+			file, bytes.Count(got, []byte{0}), bytes.Count(want, []byte{0}), ranges)
 	}
 }
 
@@ -91,10 +94,15 @@ func TestFreeDeletesOnlySealedFilesWithoutLiveBytes(t *testing.T) {
 	f.release(2, headerBytes, 1000)
 	f.release(2, headerBytes, 1000) // must not count twice
 	f.release(2, 1001, fileBytes)
+
 	f.check(f.Free(t.Context(), f.now, false))
-	if lengths := files.ValueLogs(f.options.Dir); len(lengths) != 2 || f.Reclaimed() < fileBytes {
-		t.Errorf("got files %v and %d reclaimed bytes, want file 1 to be deleted", lengths, f.Reclaimed())
+	if lengths := files.ValueLogs(f.options.Dir); len(lengths) != 2 {
+		t.Errorf("got files %v, want only file 1 to be deleted", lengths)
 	}
+	if got := f.Reclaimed(); got < fileBytes {
+		t.Errorf("reclaimed %d bytes, want at least %d", got, fileBytes)
+	}
+
 	f.erase()
 	f.checkZeros(2, Range{headerBytes, 1000}, Range{1001, fileBytes})
 	f.checkZeros(3)
@@ -102,12 +110,15 @@ func TestFreeDeletesOnlySealedFilesWithoutLiveBytes(t *testing.T) {
 
 func TestFreeDelaysHoles(t *testing.T) {
 	f := newFixture(t, 0, 4)
+
+	// A hole is punched after the quiet period, and covers only whole pages.
 	f.release(1, 100, 20*pageBytes+100)
 	f.freeAfter(0, 0)
 	f.freeAfter(QuietPeriod-1, 0)
 	f.freeAfter(1, 1)
 	f.checkZeros(1, Range{pageBytes, 20 * pageBytes})
 
+	// Continuous releases delay a hole by at most maxPunchDelay.
 	f.release(1, 100_000, 200_000)
 	for i := range uint32(maxPunchDelay / time.Second) { // the file never becomes quiet
 		f.freeAfter(time.Second, 0)
@@ -115,6 +126,7 @@ func TestFreeDelaysHoles(t *testing.T) {
 	}
 	f.freeAfter(time.Second, 1)
 
+	// Too many unfreed bytes end the delay.
 	f.release(2, 100, 900_000)
 	f.freeAfter(0, 0)
 	f.release(3, 100, 800_000) // exceeds the limit of unfreed bytes
@@ -124,7 +136,8 @@ func TestFreeDelaysHoles(t *testing.T) {
 
 func TestEraseZeroesExactlyTheReleasedBytes(t *testing.T) {
 	for _, punchErr := range []error{nil, errors.ErrUnsupported} {
-		f, random := newFixture(t, 0, 2), rand.New(rand.NewPCG(1, 2))
+		f := newFixture(t, 0, 2)
+		random := rand.New(rand.NewPCG(1, 2))
 		f.punchErr = punchErr
 		var dead []Range
 		for range 5 {
@@ -133,6 +146,7 @@ func TestEraseZeroesExactlyTheReleasedBytes(t *testing.T) {
 				dead = append(dead, Range{from, from + 1 + random.Uint32N(10_000)})
 				f.release(1, from, dead[len(dead)-1].To)
 			}
+
 			f.check(f.Free(t.Context(), f.now, true))
 			f.erase()
 			f.checkZeros(1, dead...)
@@ -146,11 +160,13 @@ func TestEraseAccessesOnlyChangedGaps(t *testing.T) {
 		f.release(1, 1000*i+500, 1000*i+1000)
 	}
 	f.erase()
+
 	f.release(1, 90_000, 91_000)
 	erased := f.erase()
 	if f.punches != 1 {
 		t.Errorf("the second pass erased %d ranges, want 1", f.punches)
 	}
+
 	// One gap grows before a restart.
 	live, _ := complement(erased[1], fileBytes)
 	live[1].From += 100
@@ -165,10 +181,12 @@ func TestUnreferencedRangesRemainUntilReleased(t *testing.T) {
 	f := newFixture(t, 2, 3)
 	f.release(1, 100, 200)
 	f.Load(map[uint32][]Range{1: {{200, 300}, {100, 200}}}, nil)
+
 	f.freeAfter(time.Hour, 0)
 	f.erase()
 	f.checkZeros(1, Range{100, 200})
 	f.checkZeros(2)
+
 	f.ReleaseUnreferenced()
 	f.erase()
 	f.checkZeros(1, Range{headerBytes, 200}, Range{300, fileBytes})
@@ -179,9 +197,11 @@ func TestKeysOfLostFileReleaseNoLiveValue(t *testing.T) {
 	f := newFixture(t, 1, 3)
 	f.Load(map[uint32][]Range{1: {{headerBytes, 300}, {300, 400}, {300, 400}, {350, fileBytes}}}, nil)
 	f.ReleaseUnreferenced()
+
 	f.release(1, 300, 400)
 	f.release(1, 350, fileBytes)
 	f.Release([]Value{{2, Range{headerBytes, fileBytes}, f.options.Version}})
+
 	f.erase()
 	f.checkZeros(1, Range{400, fileBytes})
 	f.checkZeros(2)
@@ -193,26 +213,37 @@ func TestNextSparseSelectsOnlyWastefulFiles(t *testing.T) {
 		punchErr    error
 		want        bool
 	}{
-		"few nearly empty files":     {maxSparseFiles, 1000, nil, false},
-		"many nearly empty files":    {maxSparseFiles + 1, 1000, nil, true},
-		"half-empty files":           {12, 400_000, nil, false},
-		"too many half-empty files":  {13, 400_000, nil, true},
-		"too many mostly live files": {13, 600_000, nil, false},
-		"half-empty file, no holes":  {1, 400_000, errors.ErrUnsupported, true},
-		"mostly live file, no holes": {1, 600_000, errors.ErrUnsupported, false},
+		"few nearly empty files":     {files: maxSparseFiles, live: 1000, want: false},
+		"many nearly empty files":    {files: maxSparseFiles + 1, live: 1000, want: true},
+		"half-empty files":           {files: 12, live: 400_000, want: false},
+		"too many half-empty files":  {files: 13, live: 400_000, want: true},
+		"too many mostly live files": {files: 13, live: 600_000, want: false},
+		"half-empty file, no holes":  {files: 1, live: 400_000, punchErr: errors.ErrUnsupported, want: true},
+		"mostly live file, no holes": {
+			files:    1,
+			live:     600_000,
+			punchErr: errors.ErrUnsupported,
+			want:     false,
+		},
 	} {
 		f := newFixture(t, 0, c.files+1)
 		f.punchErr = c.punchErr
+
 		for n := range c.files {
 			f.release(n+1, c.live+n, fileBytes)
 		}
 		f.check(f.Free(t.Context(), f.now, true))
+
 		if _, live := f.NextSparse(f.now); live != nil {
 			t.Errorf("%s: selected a file whose values are still dying", name)
 		}
+
 		_, live := f.NextSparse(f.now.Add(QuietPeriod))
-		if c.want != (live != nil) || c.want && !slices.Equal(live, []Range{{headerBytes, c.live}}) {
-			t.Errorf("%s: got ranges %v, want a selection: %v", name, live, c.want)
+		if got := live != nil; got != c.want {
+			t.Errorf("%s: file selected = %v, want %v", name, got, c.want)
+		}
+		if want := []Range{{headerBytes, c.live}}; c.want && !slices.Equal(live, want) {
+			t.Errorf("%s: live ranges = %v, want %v", name, live, want)
 		}
 	}
 }
@@ -237,8 +268,11 @@ func TestLargeRangesAreFreedInSteps(t *testing.T) {
 	f.erase()
 	data, err := os.ReadFile(f.path(2))
 	f.check(err)
-	if live := bytes.Count(data, []byte{1}); f.punches != 2 || live != 100 {
-		t.Errorf("erasure left %d bytes after %d steps, want 100 bytes and 2 steps", live, f.punches)
+	if f.punches != 2 {
+		t.Errorf("erasure steps = %v, want 2", f.punches)
+	}
+	if got := bytes.Count(data, []byte{1}); got != 100 {
+		t.Errorf("bytes left after the erasure = %v, want 100", got)
 	}
 }
 
