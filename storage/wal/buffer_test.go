@@ -13,14 +13,20 @@ import (
 func TestBufferPreservesColdHint(t *testing.T) {
 	s, states := newTestStore(t)
 	state := states[0]
+
 	for _, cold := range []bool{true, false, true} {
 		state.Last.Index++
 		e := &raftpb.Entry{Index: new(state.Last.Index), Term: new(state.Last.Term), Data: []byte("a")}
 		if err := s.Write([]storage.Append{{State: state, Entries: []*raftpb.Entry{e}, Cold: cold}}); err != nil {
 			t.Fatal(err)
 		}
-		if all := s.active.transaction().Appends; len(all) != 1 || all[0].Cold != cold {
-			t.Fatalf("after append with Cold=%v, buffer has %+v", cold, all)
+
+		appends := s.active.transaction().Appends
+		if len(appends) != 1 {
+			t.Fatalf("the buffer has %d appends, want 1", len(appends))
+		}
+		if got := appends[0].Cold; got != cold {
+			t.Fatalf("buffered Cold = %t, want %t as in the last append", got, cold)
 		}
 	}
 }

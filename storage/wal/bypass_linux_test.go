@@ -19,7 +19,8 @@ import (
 	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 )
 
-// ioOutcome is the result of an I/O. A crash during the I/O leaves the files of ioLost or ioUnconfirmed.
+// ioOutcome is the result of an I/O. A crash during the I/O leaves the files of ioLost or
+// ioUnconfirmed.
 type ioOutcome string
 
 const (
@@ -50,7 +51,9 @@ type bypassFixture struct {
 func newBypassFixture(t *testing.T, extents bool) *bypassFixture {
 	f := &bypassFixture{t: t, extents: extents, model: memory.New(), held: make(chan heldIO)}
 	f.Store = f.open(t.TempDir())
-	f.bulk, f.small = storage.State{RaftGroup: 9, Replica: 1}, storage.State{RaftGroup: 9, Replica: 2}
+
+	f.bulk = storage.State{RaftGroup: 9, Replica: 1}
+	f.small = storage.State{RaftGroup: 9, Replica: 2}
 	c := checkpoint(storage.Position{}, 0)
 	f.apply(storage.Append{State: f.bulk, Checkpoint: c}, storage.Append{State: f.small, Checkpoint: c})
 	return f
@@ -83,6 +86,7 @@ func (f *bypassFixture) holdIO() (stop func()) {
 		h := make(heldIO)
 		defer close(h)
 		f.held <- h
+
 		o := <-h
 		if o != ioLost {
 			err = io()
@@ -92,6 +96,7 @@ func (f *bypassFixture) holdIO() (stop func()) {
 		}
 		return err
 	}
+
 	disk := f.disk
 	f.disk = diskWrites{
 		log: func(to *segmentWriter, number uint64, body []byte) error {
@@ -126,9 +131,18 @@ type ioOrder struct {
 func TestConcurrentWritesBecomeDurableOrFailInEveryOrder(t *testing.T) {
 	outcomes := []ioOutcome{ioDone, ioLost, ioUnconfirmed}
 	for n := range 2 * 2 * 3 * 3 * 3 {
-		o := ioOrder{n%2 == 0, n/2%2 == 0, outcomes[n/4%3], outcomes[n/12%3], outcomes[n/36]}
+		o := ioOrder{
+			extents:    n%2 == 0,
+			smallFirst: n/2%2 == 0,
+			bulk:       outcomes[n/4%3],
+			small:      outcomes[n/12%3],
+			record:     outcomes[n/36],
+		}
+
+		// After a failure, the store does not write the record.
 		possible := o.bulk == ioDone && o.small == ioDone || o.record == ioLost
-		if possible && (longtest.Enabled || o.smallFirst && o.small == ioDone) {
+		inShortRun := o.smallFirst && o.small == ioDone
+		if possible && (longtest.Enabled || inShortRun) {
 			t.Run(fmt.Sprintf("%+v", o), o.run)
 		}
 	}
@@ -138,11 +152,16 @@ func (o ioOrder) run(t *testing.T) {
 	t.Parallel()
 	f := newBypassFixture(t, o.extents)
 	f.apply(nextWrite(&f.bulk, 100).appends...)
+
+	// Block both writes in their first I/O.
 	stop := f.holdIO()
-	bulk, small := nextWrite(&f.bulk, bypassBytes), nextWrite(&f.small, 100)
+	bulk := nextWrite(&f.bulk, bypassBytes)
+	small := nextWrite(&f.small, 100)
 	bulkIO, bulkResult := f.start(bulk)
 	smallIO, smallResult := f.start(small)
 	f.check(compareStores(f.Store, f.model)) // reads neither wait nor see unsynced data
+
+	// Finish the I/Os in the scheduled order.
 	if !o.smallFirst {
 		bulkIO.finish(o.bulk)
 	}
@@ -151,6 +170,8 @@ func (o ioOrder) run(t *testing.T) {
 	if o.smallFirst {
 		bulkIO.finish(o.bulk)
 	}
+
+	// The bulk write either continues with its record or fails.
 	var bulkErr error
 	select {
 	case record := <-f.held:
@@ -159,16 +180,25 @@ func (o ioOrder) run(t *testing.T) {
 	case bulkErr = <-bulkResult:
 	}
 	stop()
-	if (smallErr == nil) != (o.small == ioDone) || (bulkErr == nil) != (o.record == ioDone) {
-		t.Errorf("the small write returned %v, and the bulk write returned %v", smallErr, bulkErr)
+
+	if want := o.small == ioDone; (smallErr == nil) != want {
+		t.Errorf("the small write returned %v, want success = %t", smallErr, want)
 	}
-	if bulkErr != nil && f.Write(nil) == nil {
-		t.Error("a write succeeded after a failure")
+	if want := o.record == ioDone; (bulkErr == nil) != want {
+		t.Errorf("the bulk write returned %v, want success = %t", bulkErr, want)
 	}
+	if bulkErr != nil {
+		if err := f.Write(nil); err == nil {
+			t.Error("a write succeeded after a failure, want an error")
+		}
+	}
+
+	// A restart recovers exactly the writes that became durable, even if they reported a failure.
 	if o.small != ioLost {
 		f.check(f.model.Write(small.appends))
 	}
-	if o.record != ioLost || !o.extents && o.bulk != ioLost {
+	bulkCommitted := !o.extents && o.bulk != ioLost
+	if o.record != ioLost || bulkCommitted {
 		f.check(f.model.Write(bulk.appends))
 	}
 	recovered := f.open(copyDir(t, f.dir))
@@ -181,7 +211,10 @@ func (o ioOrder) run(t *testing.T) {
 // Badger loses an overtaken transaction. This is data loss only after the acknowledgement.
 func TestLossOfOvertakenCopyIsDetected(t *testing.T) {
 	f := newBypassFixture(t, true)
-	early, late := crashImage(t, f.Store), crashImage(t, f.Store)
+	early := crashImage(t, f.Store)
+	late := crashImage(t, f.Store)
+
+	// Block the commit of a copied chunk while small writes overtake it.
 	stop := f.holdIO()
 	chunk, next := storage.Append{State: f.bulk}, f.bulk
 	chunk.NextEntries = nextWrite(&next, bypassBytes).appends[0].Entries
@@ -193,39 +226,60 @@ func TestLossOfOvertakenCopyIsDetected(t *testing.T) {
 		io.finish(ioDone)
 		f.check(errors.Join(<-result, f.model.Write(w.appends)))
 	}
+
+	// Neither image has the chunk in Badger. Only the late one has a WAL from after its commit.
 	copyWAL(t, f.Store, early)
 	stop()
 	chunkIO.finish(ioDone)
 	f.check(<-result)
 	copyWAL(t, f.Store, late)
+
 	for range 2 {
 		s := f.open(early)
 		f.check(errors.Join(compareStores(s, f.model), s.Close()))
 	}
+
 	if suspect := f.open(late).SuspectReplicas(); len(suspect) != 2 {
-		t.Errorf("got suspect replicas %v, want both", suspect)
+		t.Errorf("after losing the acknowledged chunk: got suspect replicas %v, want both", suspect)
 	}
 }
 
 func TestStagedWriteNeedsNoCommitAndNoBufferMemory(t *testing.T) {
 	f := newBypassFixture(t, true)
 	version := f.base.DurableVersion()
+
 	for range 4 {
 		f.apply(nextWrite(&f.bulk, 1<<20).appends...)
 		f.apply(nextWrite(&f.bulk, 1000).appends...)
 	}
-	if f.base.DurableVersion() != version || f.active.bytes > 9*blockBytes {
-		t.Errorf("Badger went from version %d to %d; %d buffered bytes", version, f.base.DurableVersion(), f.active.bytes)
+
+	if got := f.base.DurableVersion(); got != version {
+		t.Errorf("Badger's version = %d, want %d (no commit)", got, version)
 	}
+	if got, limit := f.active.bytes, int64(9*blockBytes); got > limit {
+		t.Errorf("the buffer has %d bytes, want at most %d", got, limit)
+	}
+
+	// After a replay and after a flush, extents hold only the large entries, and each only once.
 	recovered := f.open(crashImage(t, f.Store))
 	f.check(recovered.Erase(t.Context())) // frees all extents that are not retained
 	f.flush()
-	for _, s := range []*Store{f.Store, recovered} {
+	for name, s := range map[string]*Store{"flushed": f.Store, "recovered": recovered} {
 		f.check(compareStores(s, f.model))
+
 		info, err := os.Stat(filepath.Join(s.dir, "extents", "00000001.ext"))
 		f.check(err)
-		if u := s.Usage(); info.Size() != 4*(1<<20+blockBytes) || u.InExtents > 4<<20+999 || u.Live < 4<<20+4000 {
-			t.Errorf("want only the large entries in extents, once; the file has %d bytes: %+v", info.Size(), u)
+		if got, want := info.Size(), int64(4*(1<<20+blockBytes)); got != want {
+			t.Errorf("%s store: the extent file has %d bytes, want %d", name, got, want)
+		}
+
+		const maxInExtents, minLive = 4<<20 + 999, 4<<20 + 4000
+		usage := s.Usage()
+		if usage.InExtents > maxInExtents {
+			t.Errorf("%s store: InExtents = %d, want at most %d", name, usage.InExtents, maxInExtents)
+		}
+		if usage.Live < minLive {
+			t.Errorf("%s store: Live = %d, want at least %d", name, usage.Live, minLive)
 		}
 	}
 }
@@ -234,14 +288,16 @@ func TestCorruptStagedPackAffectsOnlyItsReplica(t *testing.T) {
 	f := newBypassFixture(t, true)
 	f.apply(nextWrite(&f.bulk, bypassBytes).appends...)
 	f.apply(nextWrite(&f.small, 100).appends...)
+
 	overwrite := func(path string) error { return os.WriteFile(path, make([]byte, 2*bypassBytes), 0o600) }
-	for _, corrupt := range []func(string) error{os.Remove, overwrite} {
+	for name, corrupt := range map[string]func(string) error{"removed": os.Remove, "overwritten": overwrite} {
 		dir := crashImage(t, f.Store)
 		f.check(corrupt(filepath.Join(dir, "extents", "00000001.ext")))
+
 		for start := range 2 {
 			s := f.open(dir)
 			if suspect := s.SuspectReplicas(); len(suspect) != 1 || suspect[f.bulk.Replica] == nil {
-				t.Errorf("start %d: got suspect replicas %v, want only the first", start, suspect)
+				t.Errorf("%s file, start %d: got suspect replicas %v, want only replica 1", name, start, suspect)
 			}
 			f.check(errors.Join(compareReplica(s, f.model, f.small), s.Close()))
 		}
@@ -265,10 +321,12 @@ func TestConcurrentRandomWritesMatchModel(t *testing.T) {
 				})
 			}
 			writers.Wait()
+
 			dir := crashImage(t, f.Store)
 			inspected, err := Inspect(dir)
 			f.check(err)
 			f.check(errors.Join(compareStores(inspected, f.model), inspected.Close()))
+
 			f.extents = round != 1
 			f.check(compareStores(f.open(dir), f.model))
 		}
@@ -283,12 +341,15 @@ func (f *bypassFixture) writeAndRead(slot storage.ReplicaID, step uint64) error 
 	if len(a.Entries) > 0 && random.IntN(2) == 0 {
 		a.Entries[random.IntN(len(a.Entries))].Data = lastEntry(a.State, bypassBytes).Data
 	}
+
 	s := a.State
 	err := errors.Join(f.Write([]storage.Append{a}), f.model.Write([]storage.Append{a}))
 	if err != nil || a.Remove || s.Last == s.Start {
 		return err
 	}
-	lo, maxBytes := s.Last.Index-random.Uint64N(min(20, s.Last.Index-s.Start.Index)), random.Uint64N(1<<20)
+
+	lo := s.Last.Index - random.Uint64N(min(20, s.Last.Index-s.Start.Index))
+	maxBytes := random.Uint64N(1 << 20)
 	got, err := f.Entries(s.Replica, lo, s.Last.Index+1, maxBytes)
 	want, _ := f.model.Entries(s.Replica, lo, s.Last.Index+1, maxBytes)
 	if !slices.EqualFunc(got, want, func(a, b *raftpb.Entry) bool {

@@ -27,12 +27,15 @@ func sampleBatch() writeBatch {
 			Last:  storage.Position{Index: 9, Term: 2},
 		},
 	}
+
 	packs := []badger.StagedPack{
-		{Replica: 2, Generation: 3, Epoch: 1, From: 297, To: 300}, {Replica: 2, Generation: 3, Epoch: 1, From: 300, To: 302},
+		{Replica: 2, Generation: 3, Epoch: 1, From: 297, To: 300},
+		{Replica: 2, Generation: 3, Epoch: 1, From: 300, To: 302},
 	}
 	packs[1].Location.File = 7
 	packs[1].Location.Block = 8
 	packs[1].Location.Bytes = 99
+
 	return writeBatch{
 		staged:    [][]badger.StagedPack{nil, packs},
 		overtakes: 11,
@@ -57,6 +60,7 @@ func sampleBatch() writeBatch {
 // TestGoldenBytes pins the record encoding, which future builds must be able to read.
 func TestGoldenBytes(t *testing.T) {
 	w := sampleBatch()
+
 	b, err := w.encode(nil)
 	if err != nil {
 		t.Fatal(err)
@@ -64,18 +68,31 @@ func TestGoldenBytes(t *testing.T) {
 	if got := hex.EncodeToString(b); got != golden {
 		t.Errorf("encoded batch:\n%s, want\n%s", got, golden)
 	}
+
 	stored, _ := hex.DecodeString(golden)
 	got, err := decodeBatch(stored)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if !reflect.DeepEqual(got.node, w.node) || !reflect.DeepEqual(got.appends[0].State, w.appends[0].State) ||
-		len(got.appends[0].Entries) != 2 || !reflect.DeepEqual(got.staged, w.staged) {
-		t.Errorf("decoded %+v, want %+v", got, w)
+	if !reflect.DeepEqual(got.node, w.node) {
+		t.Errorf("decoded node = %+v, want %+v", got.node, w.node)
 	}
+	if !reflect.DeepEqual(got.appends[0].State, w.appends[0].State) {
+		t.Errorf("decoded state = %+v, want %+v", got.appends[0].State, w.appends[0].State)
+	}
+	if n := len(got.appends[0].Entries); n != 2 {
+		t.Errorf("decoded %d entries, want 2", n)
+	}
+	if !reflect.DeepEqual(got.staged, w.staged) {
+		t.Errorf("decoded staged packs = %+v, want %+v", got.staged, w.staged)
+	}
+
 	again, err := got.encode(nil)
-	if err != nil || !bytes.Equal(again, b) {
-		t.Errorf("re-encoded batch differs:\n%x, %v", again, err)
+	if err != nil {
+		t.Fatalf("encode the decoded batch: %v", err)
+	}
+	if !bytes.Equal(again, b) {
+		t.Errorf("re-encoded batch:\n%x, want\n%x", again, b)
 	}
 }
 
@@ -90,13 +107,14 @@ func FuzzDecode(f *testing.F) {
 	w := sampleBatch()
 	b, _ := w.encode(nil)
 	f.Add(b)
+
 	f.Fuzz(func(t *testing.T, b []byte) {
 		w, err := decodeBatch(b)
 		if err != nil {
 			return
 		}
 		if _, err := w.encode(nil); err != nil {
-			t.Error(err)
+			t.Errorf("encode a decoded batch: %v", err)
 		}
 	})
 }

@@ -38,9 +38,11 @@ func newTestStore(t *testing.T) (s *Store, states []storage.State) {
 			t.Error(err)
 		}
 	})
+
 	if err := s.WriteNode(storage.Node{NodeID: 3, Incarnation: 7}); err != nil {
 		t.Fatal(err)
 	}
+
 	var all []storage.Append
 	for r := range storage.ReplicaID(replicas) {
 		at := storage.Position{Index: 10, Term: 5}
@@ -83,7 +85,8 @@ func crashImage(t *testing.T, s *Store) (dir string) {
 	if err := s.waitForFlush(); err != nil {
 		t.Fatal(err)
 	}
-	// Compaction and reclamation continue, and a copy that overlaps them is not the state at any one time.
+	// Compaction and reclamation continue, and a copy that overlaps them is not the state at any
+	// one time.
 	polltest.Until(t, "no file changes during the copy", func() bool {
 		before := fileSizes(t, dirOf(s))
 		dir = copyDir(t, dirOf(s))
@@ -116,6 +119,7 @@ func copyDir(t *testing.T, from string) (dir string) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for _, f := range all {
 		if f.IsDir() {
 			if err := os.Rename(copyDir(t, filepath.Join(from, f.Name())), filepath.Join(dir, f.Name())); err != nil {
@@ -123,6 +127,7 @@ func copyDir(t *testing.T, from string) (dir string) {
 			}
 			continue
 		}
+
 		src, err := os.Open(filepath.Join(from, f.Name()))
 		if errors.Is(err, os.ErrNotExist) {
 			continue
@@ -185,21 +190,39 @@ func openAndVerify(t *testing.T, dir string, size int) (lastIndexes []uint64, su
 			t.Error(err)
 		}
 	}()
+
 	states, _ := s.Replicas()
 	for _, state := range states {
 		lastIndexes = append(lastIndexes, state.Last.Index)
 		if state.Last == state.Start {
 			continue
 		}
+
 		got, err := s.Entries(state.Replica, state.Start.Index+1, state.Last.Index+1, 1<<40)
-		if err != nil || len(got) != int(state.Last.Index-state.Start.Index) {
-			t.Fatalf("replica %d: %d entries, %v", state.Replica, len(got), err)
+		if err != nil {
+			t.Fatalf("read replica %d: %v", state.Replica, err)
+		}
+		if want := int(state.Last.Index - state.Start.Index); len(got) != want {
+			t.Fatalf("replica %d has %d entries, want %d", state.Replica, len(got), want)
 		}
 		if want := lastEntry(state, size); !bytes.Equal(got[len(got)-1].Data, want.Data) {
 			t.Fatalf("replica %d ends with %.60q, want %.60q", state.Replica, got[len(got)-1].Data, want.Data)
 		}
 	}
 	return lastIndexes, len(s.SuspectReplicas())
+}
+
+// expectRecoveredLogs checks that the logs in dir end at the given indexes with entries of size
+// bytes, and that no replica is suspect. Failure messages start with scenario.
+func expectRecoveredLogs(t *testing.T, scenario, dir string, size int, want []uint64) {
+	t.Helper()
+	got, suspect := openAndVerify(t, dir, size)
+	if !slices.Equal(got, want) {
+		t.Errorf("%s: recovered last indexes = %v, want %v", scenario, got, want)
+	}
+	if suspect != 0 {
+		t.Errorf("%s: %d replicas are suspect, want 0", scenario, suspect)
+	}
 }
 
 // The crash occurs after no writes, a few writes, and more than one buffer of writes.
@@ -209,16 +232,15 @@ func TestAcknowledgedWritesSurviveCrash(t *testing.T) {
 		for range writes {
 			appendToAll(t, s, states, 3000)
 		}
+
 		flushedIndex := s.base.ReplicaStatus(1).State.Last.Index
 		if buffered := 10+uint64(writes) > flushedIndex; buffered != (writes > 0) {
 			t.Errorf("%d writes: Badger is at index %d, want the latest small writes to be buffered",
 				writes, flushedIndex)
 		}
+
 		want := slices.Repeat([]uint64{10 + uint64(writes)}, replicas)
-		if lastIndexes, suspect := openAndVerify(t, crashImage(t, s), 3000); !slices.Equal(lastIndexes, want) ||
-			suspect > 0 {
-			t.Errorf("%d writes: got last indexes %v, want %v; %d suspect replicas", writes, lastIndexes, want, suspect)
-		}
+		expectRecoveredLogs(t, fmt.Sprintf("crash after %d writes", writes), crashImage(t, s), 3000, want)
 	}
 }
 
@@ -226,14 +248,18 @@ func TestAcknowledgedWritesSurviveCrash(t *testing.T) {
 // They survive a crash on either path.
 func TestRoutingBySize(t *testing.T) {
 	longtest.Require(t)
-	for _, c := range []struct {
+	tests := []struct {
+		name          string
 		size, entries int
 		buffered      bool
 	}{
-		{largeEntryBytes - 1, denseWriteBytes / largeEntryBytes, true}, {1500, 500, true},
-		{largeEntryBytes - 1, denseWriteBytes/largeEntryBytes + 1, false},
-		{largeEntryBytes, bypassBytes / largeEntryBytes, false},
-	} {
+		{name: "dense limit", size: largeEntryBytes - 1, entries: denseWriteBytes / largeEntryBytes, buffered: true},
+		{name: "many small entries", size: 1500, entries: 500, buffered: true},
+		{name: "above the dense limit", size: largeEntryBytes - 1, entries: denseWriteBytes/largeEntryBytes + 1},
+		{name: "large entries", size: largeEntryBytes, entries: bypassBytes / largeEntryBytes},
+	}
+
+	for _, c := range tests {
 		s, states := newTestStore(t)
 		for range 13 { // the last write does not fill a buffer
 			var entries []*raftpb.Entry
@@ -245,14 +271,12 @@ func TestRoutingBySize(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
+
 		if buffered := !s.active.isEmpty(); buffered != c.buffered {
-			t.Errorf("%+v: got buffered = %v", c, buffered)
+			t.Errorf("%s: buffered = %t, want %t", c.name, buffered, c.buffered)
 		}
 		want := []uint64{states[0].Last.Index, 10, 10}
-		if lastIndexes, suspect := openAndVerify(t, crashImage(t, s), c.size); !slices.Equal(lastIndexes, want) ||
-			suspect > 0 {
-			t.Errorf("%+v: got last indexes %v, want %v; %d suspect replicas", c, lastIndexes, want, suspect)
-		}
+		expectRecoveredLogs(t, c.name, crashImage(t, s), c.size, want)
 	}
 }
 
@@ -268,16 +292,28 @@ func TestReplayTwoFullSegments(t *testing.T) {
 		appendToAll(t, s, part, 3000)
 	}
 	unflushedDir := crashImage(t, s)
+
+	// Combine the earlier Badger files with a WAL whose two segments are both full.
 	for part := range slices.Chunk(states, 1000) {
 		appendToAll(t, s, part, 3000)
 	}
-	if s.lastFlush == nil || s.segments.offset <= segmentBytes {
-		t.Fatal("test setup: the writes did not extend both segments")
+	if s.lastFlush == nil {
+		t.Fatal("test setup: the writes did not start a flush")
+	}
+	if s.segments.offset <= segmentBytes {
+		t.Fatalf("test setup: the second segment has %d bytes, want more than %d", s.segments.offset, segmentBytes)
 	}
 	copyWAL(t, s, unflushedDir)
+
+	lastIndexes, suspect := openAndVerify(t, unflushedDir, 3000)
+
 	want := slices.Concat([]uint64{10, 10, 10}, slices.Repeat([]uint64{2}, len(states)))
-	if lastIndexes, suspect := openAndVerify(t, unflushedDir, 3000); !slices.Equal(lastIndexes, want) || suspect > 0 {
-		t.Errorf("got last indexes %v and %d suspect replicas", slices.Compact(lastIndexes), suspect)
+	if !slices.Equal(lastIndexes, want) {
+		t.Errorf("got %d logs with last indexes %v, want %d with %v (repetitions omitted)",
+			len(lastIndexes), slices.Compact(lastIndexes), len(want), slices.Compact(want))
+	}
+	if suspect != 0 {
+		t.Errorf("%d replicas are suspect, want 0", suspect)
 	}
 }
 
@@ -309,13 +345,12 @@ func TestReplayTwoAppendsToOneReplica(t *testing.T) {
 		states[0].Last.Index++
 		both = append(both, storage.Append{State: states[0], Entries: []*raftpb.Entry{lastEntry(states[0], 50)}})
 	}
+
 	if err := s.Write(both); err != nil {
 		t.Fatal(err)
 	}
-	if lastIndexes, suspect := openAndVerify(t, crashImage(t, s), 50); !slices.Equal(lastIndexes,
-		[]uint64{12, 10, 10}) || suspect > 0 {
-		t.Errorf("got last indexes %v and %d suspect replicas", lastIndexes, suspect)
-	}
+
+	expectRecoveredLogs(t, "after a crash", crashImage(t, s), 50, []uint64{12, 10, 10})
 }
 
 // The test omits each block of an unacknowledged record. The write must be atomic and no replica
@@ -324,32 +359,36 @@ func TestTornRecordIsAtomic(t *testing.T) {
 	const size = 5000
 	s, states := newTestStore(t)
 	appendToAll(t, s, states, size)
-	file, floor := filepath.Join(dirOf(s), segmentNames[s.segments.current]), filepath.Join(dirOf(s), "FLOOR")
-	before, _ := os.ReadFile(file)
-	low, _ := os.ReadFile(floor)
+
+	// Save the files as they are before the write that will be torn.
+	segment := segmentNames[s.segments.current]
+	before, _ := os.ReadFile(filepath.Join(dirOf(s), segment))
+	floor, _ := os.ReadFile(filepath.Join(dirOf(s), "FLOOR"))
+
 	at := s.segments.offset
 	appendToAll(t, s, states, size)
 	end := s.segments.offset
 	if end-at < 3*blockBytes {
 		t.Fatalf("the write has %d blocks: it is too small to be torn", (end-at)/blockBytes)
 	}
+
+	// The last round omits nothing.
 	for block := at; block <= end; block += blockBytes {
 		dir := crashImage(t, s)
-		after, _ := os.ReadFile(filepath.Join(dir, filepath.Base(file)))
+		after, _ := os.ReadFile(filepath.Join(dir, segment))
 		if block < end {
 			copy(after[block:block+blockBytes], before[block:])
 		}
-		if err := errors.Join(os.WriteFile(filepath.Join(dir, filepath.Base(file)), after, 0o600),
-			os.WriteFile(filepath.Join(dir, "FLOOR"), low, 0o600)); err != nil {
+		if err := errors.Join(os.WriteFile(filepath.Join(dir, segment), after, 0o600),
+			os.WriteFile(filepath.Join(dir, "FLOOR"), floor, 0o600)); err != nil {
 			t.Fatal(err)
 		}
+
 		want := slices.Repeat([]uint64{11}, replicas)
 		if block == end {
 			want = slices.Repeat([]uint64{12}, replicas)
 		}
-		if lastIndexes, suspect := openAndVerify(t, dir, size); !slices.Equal(lastIndexes, want) || suspect > 0 {
-			t.Errorf("block at %d: got last indexes %v, want %v; %d suspect replicas", block, lastIndexes, want, suspect)
-		}
+		expectRecoveredLogs(t, fmt.Sprintf("without the block at %d", block), dir, size, want)
 	}
 }
 
@@ -360,6 +399,7 @@ func TestWALBitFlipIsDetectedOrHarmless(t *testing.T) {
 	for range 4 {
 		appendToAll(t, s, states, 700)
 	}
+
 	name := segmentNames[s.segments.current]
 	random := rand.New(rand.NewPCG(1, 2))
 	lost, intact := 0, 0
@@ -375,15 +415,18 @@ func TestWALBitFlipIsDetectedOrHarmless(t *testing.T) {
 		if err := os.WriteFile(path, b, 0o600); err != nil {
 			t.Fatal(err)
 		}
+
 		switch lastIndexes, suspect := openAndVerify(t, dir, 700); {
 		case suspect == replicas:
 			lost++
 		case suspect == 0 && slices.Equal(lastIndexes, []uint64{14, 14, 14}):
 			intact++
 		default:
-			t.Errorf("bit flip at %d: got last indexes %v and %d suspect replicas", at, lastIndexes, suspect)
+			t.Errorf("bit flip at %d: got last indexes %v and %d suspect replicas, want all at 14 or all suspect",
+				at, lastIndexes, suspect)
 		}
 	}
+
 	if lost == 0 || intact == 0 {
 		t.Errorf("%d flips lost data and %d were harmless, want both outcomes", lost, intact)
 	}
@@ -396,8 +439,9 @@ func TestScanRejectsRecordWithWrongSalt(t *testing.T) {
 	binary.LittleEndian.PutUint64(forged, s.segments.salt+1)
 	binary.LittleEndian.PutUint64(forged[8:], s.DurableVersion()+2)
 	binary.LittleEndian.PutUint32(forged[20:], recordChecksum(forged))
+
 	if all := scanRecords(append(make([]byte, blockBytes), forged...), s.segments.salt); len(all) != 0 {
-		t.Errorf("%d records with another salt were read", len(all))
+		t.Errorf("got %d records with another salt, want 0", len(all))
 	}
 	if all := scanRecords(append(make([]byte, blockBytes), forged...), s.segments.salt+1); len(all) != 1 {
 		t.Errorf("got %d records with the matching salt, want 1", len(all))
@@ -413,6 +457,8 @@ func TestStoreWorksWithoutWAL(t *testing.T) {
 	if err := s.Close(); err != nil {
 		t.Fatal(err)
 	}
+
+	// In a second store, dangling links prevent the creation of the segments.
 	closed := t.TempDir()
 	base, err := badger.Open(testOptions(t, closed))
 	if err != nil {
@@ -426,6 +472,7 @@ func TestStoreWorksWithoutWAL(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	without, err := Open(testOptions(t, closed))
 	if err != nil {
 		t.Fatal(err)
@@ -433,17 +480,23 @@ func TestStoreWorksWithoutWAL(t *testing.T) {
 	if without.segments != nil {
 		t.Fatal("test setup: WAL is enabled")
 	}
+
 	if err := without.WriteNode(storage.Node{NodeID: 3}); err != nil {
 		t.Error(err)
 	}
-	if n, err := without.base.Node(); err != nil || n.NodeID != 3 {
-		t.Errorf("Badger holds %+v, %v", n, err)
+	node, err := without.base.Node()
+	if err != nil {
+		t.Errorf("read the node record from Badger: %v", err)
+	} else if node.NodeID != 3 {
+		t.Errorf("node ID in Badger = %d, want 3", node.NodeID)
 	}
 	if err := without.Close(); err != nil {
 		t.Error(err)
 	}
-	if lastIndexes, _ := openAndVerify(t, dir, 100); !slices.Equal(lastIndexes, []uint64{11, 11, 11}) {
-		t.Errorf("unexpected last indexes %v", lastIndexes)
+
+	want := []uint64{11, 11, 11}
+	if got, _ := openAndVerify(t, dir, 100); !slices.Equal(got, want) {
+		t.Errorf("last indexes of the store with a WAL = %v, want %v", got, want)
 	}
 }
 
@@ -453,6 +506,7 @@ func TestReclaimFlushesBufferedTrim(t *testing.T) {
 	for range 5 {
 		appendToAll(t, s, states, 2000)
 	}
+
 	states[0].Start = storage.Position{Index: 13, Term: 5}
 	a := storage.Append{
 		State:      states[0],
@@ -461,12 +515,14 @@ func TestReclaimFlushesBufferedTrim(t *testing.T) {
 	if err := s.Write([]storage.Append{a}); err != nil {
 		t.Fatal(err)
 	}
+
 	for more := true; more; {
 		var err error
 		if more, err = s.Reclaim(); err != nil {
 			t.Fatal(err)
 		}
 	}
+
 	if got := s.base.ReplicaStatus(1).State.Start.Index; got != 13 {
 		t.Errorf("log start in Badger = %d, want 13", got)
 	}

@@ -17,6 +17,7 @@ func TestStagedPacksOfSuspectReplicaRemainUntilItIsRemoved(t *testing.T) {
 	f.flush()
 	appendToAll(t, f.Store, states, bypassBytes)
 	dir := crashImage(t, f.Store)
+
 	restartAndErase := func(appends ...storage.Append) (eraseErr error) {
 		s := f.open(dir)
 		f.check(s.Write(appends))
@@ -25,15 +26,19 @@ func TestStagedPacksOfSuspectReplicaRemainUntilItIsRemoved(t *testing.T) {
 		f.check(errors.Join(readErr, s.Close()))
 		return eraseErr
 	}
+
 	for _, want := range []string{"[2]", "[1 2]"} { // The second round restores the file.
 		toggleBitAfter(t, dir, "*.vlog", "replica 1, entry 1")
-		if restartAndErase() == nil {
+		if err := restartAndErase(); err == nil {
 			t.Error("erasure reported success while a replica is suspect")
 		}
 		expectSalvageable(t, dir, want, false)
 	}
-	err := restartAndErase(storage.Append{State: states[0], Remove: true})
-	if size := files.SizeOf(filepath.Join(dir, "extents"), "*"); err != nil || size/bypassBytes != 1 {
-		t.Errorf("got %d bytes in extent files, %v; want only the pack of replica 2", size, err)
+
+	if err := restartAndErase(storage.Append{State: states[0], Remove: true}); err != nil {
+		t.Errorf("erase after removing the suspect replica: %v", err)
+	}
+	if size := files.SizeOf(filepath.Join(dir, "extents"), "*"); size/bypassBytes != 1 {
+		t.Errorf("got %d bytes in extent files, want only the pack of replica 2 (about %d)", size, bypassBytes)
 	}
 }

@@ -23,6 +23,7 @@ func toggleBitAfter(t *testing.T, dir, pattern, text string) {
 			t.Fatal(err)
 		}
 		defer f.Close()
+
 		data := make([]byte, 1<<20)
 		_, _ = f.Read(data)
 		if before, after, found := bytes.Cut(data, []byte(text)); found {
@@ -43,6 +44,7 @@ func expectSalvageable(t *testing.T, dir, want string, endUnknown bool) {
 		t.Fatal(err)
 	}
 	defer d.Close()
+
 	var got []uint64
 	r := d.Replicas[1]
 	err = r.Scan(0, func(e *raftpb.Entry) error {
@@ -51,8 +53,15 @@ func expectSalvageable(t *testing.T, dir, want string, endUnknown bool) {
 		}
 		return nil
 	})
-	if err != nil || fmt.Sprint(got) != want || r.EndUnknown != endUnknown {
-		t.Errorf("got entries %v, EndUnknown %t, %v; want %s, %t", got, r.EndUnknown, err, want, endUnknown)
+
+	if err != nil {
+		t.Errorf("scan replica 1: %v", err)
+	}
+	if fmt.Sprint(got) != want {
+		t.Errorf("salvageable entries = %v, want %s", got, want)
+	}
+	if r.EndUnknown != endUnknown {
+		t.Errorf("EndUnknown = %t with entries %v, want %t", r.EndUnknown, got, endUnknown)
 	}
 }
 
@@ -61,26 +70,34 @@ func TestStartupPreservesWALAroundCorruptRecord(t *testing.T) {
 	for range 3 {
 		appendToAll(t, s, states, 100)
 	}
-	for _, c := range []struct {
-		corrupt                   string
-		irreplaceable, endUnknown bool
-		want                      string
+
+	tests := []struct {
+		name          string
+		corrupt       string
+		irreplaceable bool
+		endUnknown    bool
+		want          string
 	}{
-		{"entry 12", true, false, "[11 13]"},
-		{"entry 13", true, true, "[11 12]"},
-		{"entry 12", false, true, "[11 13]"},
-	} {
-		o := testOptions(t, crashImage(t, s))
-		o.Irreplaceable = c.irreplaceable
-		toggleBitAfter(t, o.Dir, "wal-*", c.corrupt)
-		started, err := Open(o)
-		if err == nil {
-			err = errors.Join(started.eraseSegments(), started.Close())
-		}
-		if errors.Is(err, storage.ErrCorrupt) != c.irreplaceable {
-			t.Errorf("%+v: got %v", c, err)
-		}
-		expectSalvageable(t, o.Dir, c.want, c.endUnknown)
+		{name: "middle of the only copy", corrupt: "entry 12", irreplaceable: true, want: "[11 13]"},
+		{name: "end of the only copy", corrupt: "entry 13", irreplaceable: true, endUnknown: true, want: "[11 12]"},
+		{name: "middle of a replaceable copy", corrupt: "entry 12", endUnknown: true, want: "[11 13]"},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			o := testOptions(t, crashImage(t, s))
+			o.Irreplaceable = test.irreplaceable
+			toggleBitAfter(t, o.Dir, "wal-*", test.corrupt)
+
+			started, err := Open(o)
+			if err == nil {
+				err = errors.Join(started.eraseSegments(), started.Close())
+			}
+
+			if errors.Is(err, storage.ErrCorrupt) != test.irreplaceable {
+				t.Errorf("got error %v, want ErrCorrupt = %t", err, test.irreplaceable)
+			}
+			expectSalvageable(t, o.Dir, test.want, test.endUnknown)
+		})
 	}
 }
 
@@ -92,6 +109,7 @@ func TestSkippedWALRecordsRemainUntilReplicaIsRemoved(t *testing.T) {
 	}
 	appendToAll(t, s, states, 100)
 	dir := crashImage(t, s)
+
 	restart := func(appends ...storage.Append) {
 		s, err := Open(testOptions(t, dir))
 		if err != nil {
@@ -100,22 +118,26 @@ func TestSkippedWALRecordsRemainUntilReplicaIsRemoved(t *testing.T) {
 		if suspect := s.SuspectReplicas(); len(suspect) != 1 || suspect[1] == nil {
 			t.Errorf("got suspect replicas %v, want replica 1", suspect)
 		}
+
 		// Erasure cannot complete while a replica is suspect.
-		if err := errors.Join(s.Write(appends), s.Erase(t.Context())); err != nil && len(appends) > 0 {
-			t.Error(err)
+		err = errors.Join(s.Write(appends), s.Erase(t.Context()))
+		if err != nil && len(appends) > 0 {
+			t.Errorf("remove the suspect replica and erase: %v", err)
 		}
 		if err := s.Close(); err != nil {
 			t.Fatal(err)
 		}
 	}
+
 	for _, want := range []string{"[12]", "[11 12]"} { // The second round restores the file.
 		toggleBitAfter(t, dir, "*.vlog", "replica 1, entry 11")
 		restart()
 		expectSalvageable(t, dir, want, false)
 	}
+
 	restart(storage.Append{State: states[0], Remove: true})
 	if left, _ := files.List(dir, unreplayedPrefix+"*"); len(left) > 0 {
-		t.Errorf("erasure left %v", left)
+		t.Errorf("erasure left the segments %v, want none", left)
 	}
 }
 
@@ -129,21 +151,36 @@ func TestSalvageDetectsLossOfSkippedWrites(t *testing.T) {
 		appendToAll(t, s, states, 100)
 	}
 	dir := crashImage(t, s)
+
+	// A start with a corrupt value log skips the replica's WAL records, and retains their segments.
 	toggleBitAfter(t, dir, "*.vlog", "replica 1, entry 11")
 	openAndVerify(t, dir, 100)
 	toggleBitAfter(t, dir, "*.vlog", "replica 1, entry 11")
+
 	for corrupt, want := range map[string]string{"entry 12": "[11 13]", "entry 13": "[11 12]"} {
 		toggleBitAfter(t, dir, unreplayedPrefix+"*", corrupt)
 		expectSalvageable(t, dir, want, corrupt == "entry 13")
+
 		d, err := OpenDamaged(dir, func(int) {})
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := d.Close(); err != nil || !d.Replicas[1].Inferred || d.Replicas[2].Inferred || len(d.Problems()) != 1 {
-			t.Errorf("%s: got problems %q, %v; want a loss in replica 1 only", corrupt, d.Problems(), err)
+		if err := d.Close(); err != nil {
+			t.Errorf("corrupt %s: close: %v", corrupt, err)
 		}
+		if !d.Replicas[1].Inferred {
+			t.Errorf("corrupt %s: replica 1 has Inferred = false, want true", corrupt)
+		}
+		if d.Replicas[2].Inferred {
+			t.Errorf("corrupt %s: the intact replica 2 has Inferred = true, want false", corrupt)
+		}
+		if problems := d.Problems(); len(problems) != 1 {
+			t.Errorf("corrupt %s: got problems %q, want one", corrupt, problems)
+		}
+
 		toggleBitAfter(t, dir, unreplayedPrefix+"*", corrupt)
 	}
+
 	expectSalvageable(t, dir, "[11 12 13]", false)
 }
 
@@ -154,6 +191,7 @@ func TestCloseReturnsAfterCorruptValueHeader(t *testing.T) {
 		s.WriteNode(storage.Node{NodeID: 3, Incarnation: 8})); err != nil { // flushes the WAL
 		t.Fatal(err)
 	}
+
 	f, err := os.OpenFile(files.Newest(s.dir, "*.vlog"), os.O_WRONLY, 0)
 	if err != nil {
 		t.Fatal(err)
@@ -163,8 +201,9 @@ func TestCloseReturnsAfterCorruptValueHeader(t *testing.T) {
 	if err := errors.Join(err, f.Close()); err != nil {
 		t.Fatal(err)
 	}
+
 	if _, err := s.Checkpoint(1); !errors.Is(err, storage.ErrCorrupt) {
-		t.Errorf("got %v, want ErrCorrupt", err)
+		t.Errorf("Checkpoint returned %v, want ErrCorrupt", err)
 	}
 	if err := s.Close(); err != nil {
 		t.Error(err)

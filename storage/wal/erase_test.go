@@ -84,17 +84,21 @@ func (f *erasureFixture) findSecret() (found error) {
 func (f *erasureFixture) deleteSecrets() {
 	for i, size := range []int{10, 3000, 70_000, bypassBytes} {
 		id := storage.ReplicaID(2*i + 1)
-		kept, removed := storage.State{RaftGroup: 1, Replica: id}, storage.State{RaftGroup: 1, Replica: id + 1}
+		kept := storage.State{RaftGroup: 1, Replica: id}
+		removed := storage.State{RaftGroup: 1, Replica: id + 1}
+
 		f.add(&kept, size, secret)
 		f.add(&removed, size, secret)
 		f.add(&kept, size, secret, "kept")
 		f.flush()
 		f.add(&kept, size, "kept", secret)
 		f.add(&removed, size, secret)
+
 		f.apply(storage.Append{State: removed, Remove: true})
 		kept.Start.Index, kept.Last.Index = 2, 4
 		f.add(&kept, size, "replaced")
 	}
+
 	trimmed := storage.State{RaftGroup: 1, Replica: 99}
 	f.apply(storage.Append{State: trimmed})
 	f.add(&trimmed, bypassBytes, secret) // never indexed, if it is staged
@@ -107,11 +111,14 @@ func TestEraseRemovesOnlyDeletedEntries(t *testing.T) {
 		o := testOptions(t, t.TempDir())
 		o.DisableExtents = disableExtents
 		f := newErasureFixture(t, o)
-		if f.deleteSecrets(); f.findSecret() == nil {
+		f.deleteSecrets()
+		if f.findSecret() == nil {
 			t.Fatal("test setup: no file contains deleted data")
 		}
+
 		f.check(f.Erase(t.Context()))
 		f.check(errors.Join(f.findSecret(), compareStores(f.Store, f.model), f.Close()))
+
 		f.open()
 		f.check(compareStores(f.Store, f.model))
 	}
@@ -122,6 +129,7 @@ func TestOverdueErasureRunsAfterRestart(t *testing.T) {
 	f.check(f.base.Erase(t.Context(), time.Now().Add(-13*time.Hour), f.commitBuffered))
 	f.deleteSecrets()
 	f.check(f.Close())
+
 	f.options.ErasureDeadline = 24 * time.Hour
 	f.open()
 	polltest.Eventually(t, "the data is erased", func(context.Context) error { return f.findSecret() })

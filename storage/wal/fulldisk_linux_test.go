@@ -6,7 +6,6 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"fmt"
 	"log/slog"
 	"os"
 	"os/exec"
@@ -66,16 +65,22 @@ func (s *smallStore) appendEntries(r storage.ReplicaID, first, last uint64) (err
 func (s *smallStore) expectEntries(last uint64) {
 	s.t.Helper()
 	for i := uint64(1); i <= last; i++ {
-		if got, err := s.Entries(1, i, i+1, 0); err != nil || !bytes.Equal(got[0].Data, s.data) {
-			s.t.Errorf("entry %d is missing or changed (error %v)", i, err)
+		got, err := s.Entries(1, i, i+1, 0)
+		if err != nil {
+			s.t.Errorf("read entry %d: %v", i, err)
+		} else if !bytes.Equal(got[0].Data, s.data) {
+			s.t.Errorf("entry %d = %.20x (%d bytes), want %.20x (%d bytes)",
+				i, got[0].Data, len(got[0].Data), s.data, len(s.data))
 		}
 	}
 }
 
-// whileBlocked fills the disk and calls f while write waits for space. It then expects write to succeed.
+// whileBlocked fills the disk and calls f while write waits for space. It then expects write to
+// succeed.
 func (s *smallStore) whileBlocked(write func() error, f func()) {
 	s.t.Helper()
-	free, result := smalldisk.Fill(s.t, s.disk), make(chan error, 1)
+	free := smalldisk.Fill(s.t, s.disk)
+	result := make(chan error, 1)
 	go func() { result <- write() }()
 	polltest.Eventually(s.t, "the write waits for space", func(context.Context) error {
 		if !s.base.SpaceGuard().IsBlocked() && len(result) == 0 {
@@ -83,33 +88,44 @@ func (s *smallStore) whileBlocked(write func() error, f func()) {
 		}
 		return nil
 	})
+
 	f()
 	if len(result) > 0 {
 		s.t.Error("the write returned on a full disk")
 	}
+
 	free()
 	s.must(<-result)
 }
 
 func TestFullDiskPausesWritesAndServesReads(t *testing.T) {
-	for _, c := range []struct {
+	tests := []struct {
+		name       string
 		entryBytes int
 		extents    bool
-	}{{50 << 10, false}, {1 << 20, false}, {1 << 20, true}} {
-		t.Run(fmt.Sprint(c), func(t *testing.T) {
-			s, last := newSmallStore(t, c.entryBytes), uint64(12<<20/c.entryBytes)
+	}{
+		{name: "WAL", entryBytes: 50 << 10},
+		{name: "value log", entryBytes: 1 << 20},
+		{name: "extents", entryBytes: 1 << 20, extents: true},
+	}
+	for _, c := range tests {
+		t.Run(c.name, func(t *testing.T) {
+			s := newSmallStore(t, c.entryBytes)
+			last := uint64(12 << 20 / c.entryBytes)
 			s.options.DisableExtents = !c.extents
 			s.must(s.open())
 			s.must(s.appendEntries(1, 1, 2))
+
 			s.whileBlocked(func() error { return s.appendEntries(1, 3, last) }, func() {
 				s.expectEntries(2)
 				if free := s.Usage().Free; free != 0 {
-					t.Errorf("%d bytes are reported as free", free)
+					t.Errorf("Usage reports %d free bytes, want 0", free)
 				}
 				if err := s.Erase(t.Context()); err == nil {
 					t.Error("erasure succeeded on a full disk")
 				}
 			})
+
 			s.must(s.Close())
 			s.must(s.open())
 			s.expectEntries(last)
@@ -122,6 +138,7 @@ func TestFullDiskServesReadsDuringRemoval(t *testing.T) {
 	s := newSmallStore(t, 100)
 	s.must(s.open())
 	s.must(errors.Join(s.appendEntries(2, 1, 1), s.appendEntries(1, 1, 2)))
+
 	s.whileBlocked(func() error {
 		return s.Write([]storage.Append{{State: storage.State{RaftGroup: 1, Replica: 2}, Remove: true}})
 	}, func() { s.expectEntries(2) })
@@ -132,11 +149,18 @@ func TestFullDiskDelaysCloseAndFailsOpen(t *testing.T) {
 	s := newSmallStore(t, 100)
 	s.must(s.open())
 	s.must(s.appendEntries(1, 1, 1))
+
 	s.whileBlocked(s.Close, func() {})
+
 	free := smalldisk.Fill(t, s.disk)
-	if err := s.open(); !errors.Is(err, syscall.ENOSPC) || errors.Is(err, storage.ErrCorrupt) {
+	err := s.open()
+	if !errors.Is(err, syscall.ENOSPC) {
 		t.Fatalf("Open without space or ballast: got %v, want ENOSPC", err)
 	}
+	if errors.Is(err, storage.ErrCorrupt) {
+		t.Fatalf("Open without space or ballast: got %v, which must not be ErrCorrupt", err)
+	}
+
 	free()
 	s.must(s.open())
 	s.expectEntries(1)
@@ -148,6 +172,7 @@ func TestFullDiskRestartsRepeatedlyWithBallast(t *testing.T) {
 	s.options.BallastBytes = 64 << 20
 	s.must(s.open())
 	s.must(errors.Join(s.RestoreBallast(), s.Close()))
+
 	for i := uint64(1); i <= 2; i++ {
 		smalldisk.Fill(t, s.disk)
 		s.must(s.open())

@@ -62,13 +62,8 @@ func TestGrownBufferSurvivesCrashAtEachFlush(t *testing.T) {
 
 	expectAllEntries := func(moment string) {
 		t.Helper()
-		got, suspect := openAndVerify(t, crashImage(t, s), growthEntryBytes)
-		if want := slices.Repeat([]uint64{states[0].Last.Index}, replicas); !slices.Equal(got, want) {
-			t.Errorf("crash %s: last indexes = %v, want %v", moment, got, want)
-		}
-		if suspect != 0 {
-			t.Errorf("crash %s: %d replicas are suspect, want 0", moment, suspect)
-		}
+		want := slices.Repeat([]uint64{states[0].Last.Index}, replicas)
+		expectRecoveredLogs(t, "crash "+moment, crashImage(t, s), growthEntryBytes, want)
 	}
 
 	// crashImage waits for the flush, which must not happen while it is held.
@@ -174,7 +169,8 @@ func TestGrownBufferReservesKeysForLongAppends(t *testing.T) {
 		}
 		reserved := b.cost.Plus(replicaCost).Plus(b.longAppendCost())
 
-		b.add(number, writeBatch{appends: []storage.Append{{State: state, Entries: entries}}}, make([]appendEffect, 1), 0)
+		w := writeBatch{appends: []storage.Append{{State: state, Entries: entries}}}
+		b.add(number, w, make([]appendEffect, 1), 0)
 
 		if actual := costOf(b.transaction().Appends); actual.Keys > reserved.Keys || actual.Bytes > reserved.Bytes {
 			t.Fatalf("a buffer of %d MiB costs %+v, but reserved %+v", b.bytes>>20, actual, reserved)

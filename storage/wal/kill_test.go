@@ -35,7 +35,10 @@ func TestRecoveryAfterRandomKill(t *testing.T) {
 	if n, err := strconv.Atoi(os.Getenv("TROUPE_KILL_ROUNDS")); err == nil {
 		rounds = n
 	}
-	dir, model, done := t.TempDir(), memory.New(), uint64(0)
+
+	dir := t.TempDir()
+	model := memory.New()
+	done := uint64(0) // the last step applied to the model
 	for round := range rounds {
 		// The sample has only one round with writes, which must continue until extents are enabled.
 		steps := longtest.Size(extentsStep+10, 30) + random.IntN(60)
@@ -46,6 +49,8 @@ func TestRecoveryAfterRandomKill(t *testing.T) {
 			done++
 			applyStep(t, model, done)
 		}
+
+		// Inspect and Open must both find the acknowledged steps, and agree on the step in flight.
 		for attempt, open := range []func() (*Store, error){
 			func() (*Store, error) { return Inspect(dir) },
 			func() (*Store, error) { return Open(testOptions(t, dir)) },
@@ -54,10 +59,12 @@ func TestRecoveryAfterRandomKill(t *testing.T) {
 			if missing != nil && done == 0 && attempt == 0 {
 				continue // killed before the store was created
 			}
+
 			s, err := open()
 			if err != nil {
 				t.Fatalf("round %d, after step %d: %v", round, done, err)
 			}
+
 			if before := compareStores(s, model); before != nil && done == acked {
 				done++
 				applyStep(t, model, done)
@@ -68,11 +75,13 @@ func TestRecoveryAfterRandomKill(t *testing.T) {
 			} else if before != nil {
 				t.Fatalf("round %d: Inspect matches step %d, but Open does not: %v", round, done, before)
 			}
+
 			if err := s.Close(); err != nil {
 				t.Fatal(err)
 			}
 		}
 	}
+
 	if done < 50 {
 		t.Errorf("completed %d steps, want at least 50", done)
 	}
@@ -97,24 +106,29 @@ func runAndKillChild(t *testing.T, dir string, done uint64, steps int, delay tim
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	lines := bufio.NewScanner(out)
 	if !lines.Scan() { // startup line
 		t.Fatal("child produced no output")
 	}
+
 	kill := func() {
 		time.AfterFunc(delay, func() { _ = child.Process.Kill() })
 	}
 	if steps == 0 {
 		kill()
 	}
+
 	for lines.Scan() {
-		if steps--; steps == 0 {
+		steps--
+		if steps == 0 {
 			kill()
 		}
 		if done, err = strconv.ParseUint(lines.Text(), 10, 64); err != nil {
 			t.Errorf("unexpected child output %q", lines.Text())
 		}
 	}
+
 	if err := child.Wait(); child.ProcessState.Exited() {
 		t.Fatalf("child exited before it was killed: %v", err)
 	}
@@ -129,6 +143,7 @@ func killChildMain(dir string) {
 			os.Exit(1)
 		}
 	}
+
 	done, err := strconv.ParseUint(os.Getenv(killStepEnv), 10, 64)
 	exitOnError(err)
 	model := memory.New()
@@ -136,23 +151,28 @@ func killChildMain(dir string) {
 	for n := range done {
 		exitOnError(randomStep(model, n+1)(model))
 	}
+
 	fmt.Println("begun")
 	o := badger.Options{Dir: dir, Logger: slog.New(slog.DiscardHandler), Fatal: exitOnError, ExtentFileBytes: 64 << 20}
-	o.DisableExtents, o.ErasureDeadline = done < extentsStep, 50*time.Millisecond
+	o.DisableExtents = done < extentsStep
+	o.ErasureDeadline = 50 * time.Millisecond
 	s, err := Open(o)
 	exitOnError(err)
+
 	reopen := func() {
 		exitOnError(s.Close())
 		o.DisableExtents = !o.DisableExtents
 		s, err = Open(o)
 		exitOnError(err)
 	}
+
 	for {
 		done++
 		do := randomStep(model, done)
 		exitOnError(do(s))
 		exitOnError(do(model))
 		fmt.Println(done)
+
 		if done == extentsStep {
 			reopen()
 		}
@@ -191,6 +211,7 @@ func randomStep(model *memory.Store, step uint64) func(storage.Store) error {
 		}
 		return func(s storage.Store) error { return s.WriteNode(n) }
 	}
+
 	states, _ := model.Replicas()
 	var all []storage.Append
 	for r := range storage.ReplicaID(4) {
@@ -216,10 +237,12 @@ func randomAppend(
 			Checkpoint: checkpoint(p, 0),
 		}
 	}
+
 	state := states[at]
 	c, _ := model.Checkpoint(state.Replica)
 	state.Term = step
 	a := storage.Append{}
+
 	grow := func(from, n uint64, size int) {
 		for i := range n {
 			state.Last = storage.Position{Index: from + i, Term: step}
@@ -237,24 +260,25 @@ func randomAppend(
 		return storage.Position{Index: index, Term: e[0].GetTerm()}
 	}
 	between := func(lo, hi uint64) uint64 { return lo + random.Uint64N(hi-lo+1) }
+
 	switch k := random.IntN(100); {
-	case k < 60:
+	case k < 60: // append
 		grow(state.Last.Index+1, between(1, 5), []int{0, 40, 400, 1100, 6000}[random.IntN(5)])
-	case k < 68:
+	case k < 68: // overwrite a suffix
 		grow(between(c.Index, state.Last.Index)+1, between(1, 5), 100)
-	case k < 73:
+	case k < 73: // append many tiny entries
 		grow(state.Last.Index+1, between(100, 900), 20)
 	case k < 75:
 		grow(state.Last.Index+1, 2, []int{largeEntryBytes - 1, maxRecordBytes}[k%2]) // logged or bypassing
-	case k < 80:
+	case k < 80: // truncate
 		state.Last = term(between(c.Index, state.Last.Index))
-	case k < 85:
+	case k < 85: // vote
 		state.Vote = step
-	case k < 96:
+	case k < 96: // checkpoint and trim
 		p := term(between(c.Index, state.Last.Index))
 		state.Start = term(between(state.Start.Index, p.Index))
 		a.Checkpoint = checkpoint(p, random.IntN(3000))
-	case k < 99:
+	case k < 99: // install a snapshot
 		p := storage.Position{Index: state.Last.Index + between(0, 5), Term: step}
 		state.Start, state.Last, a.Checkpoint = p, p, checkpoint(p, 10)
 		state.Generation += uint32(random.IntN(2))
@@ -275,19 +299,28 @@ func checkpoint(p storage.Position, size int) *storage.Checkpoint {
 
 // compareStores returns an error that describes the first difference between s and model.
 func compareStores(s, model storage.Store) error {
-	n, err := s.Node()
-	m, err2 := model.Node()
-	if !errors.Is(err, err2) || err == nil && !reflect.DeepEqual(n, m) {
-		return fmt.Errorf("the node is %.200v, %v, want %.200v, %v", n, err, m, err2)
+	node, err := s.Node()
+	wantNode, wantErr := model.Node()
+	if !errors.Is(err, wantErr) {
+		return fmt.Errorf("reading the node record returned %v, want %v", err, wantErr)
 	}
+	if err == nil && !reflect.DeepEqual(node, wantNode) {
+		return fmt.Errorf("the node is %.200v, want %.200v", node, wantNode)
+	}
+
 	if bad := s.SuspectReplicas(); len(bad) > 0 {
-		return fmt.Errorf("suspect: %v", slices.Collect(maps.Values(bad)))
+		return fmt.Errorf("got suspect replicas, want none: %v", slices.Collect(maps.Values(bad)))
 	}
+
 	got, err := s.Replicas()
-	want, _ := model.Replicas()
-	if err != nil || !slices.Equal(got, want) {
-		return fmt.Errorf("the replicas are %+v, %v, want %+v", got, err, want)
+	if err != nil {
+		return fmt.Errorf("list the replicas: %w", err)
 	}
+	want, _ := model.Replicas()
+	if !slices.Equal(got, want) {
+		return fmt.Errorf("the replicas are %+v, want %+v", got, want)
+	}
+
 	for _, state := range want {
 		if err := compareReplica(s, model, state); err != nil {
 			return fmt.Errorf("replica %d: %w", state.Replica, err)
@@ -297,19 +330,32 @@ func compareStores(s, model storage.Store) error {
 }
 
 func compareReplica(s, model storage.Store, state storage.State) error {
-	c, err := s.Checkpoint(state.Replica)
-	d, _ := model.Checkpoint(state.Replica)
-	if err != nil || c.Position != d.Position || !proto.Equal(c.Conf, d.Conf) || len(c.Machine) != len(d.Machine) {
-		return fmt.Errorf("the checkpoint is %v, %v, want %v", c, err, d)
+	stored, err := s.Checkpoint(state.Replica)
+	if err != nil {
+		return fmt.Errorf("read the checkpoint: %w", err)
 	}
+	expected, _ := model.Checkpoint(state.Replica)
+	switch {
+	case stored.Position != expected.Position:
+		return fmt.Errorf("the checkpoint is at %+v, want %+v", stored.Position, expected.Position)
+	case !proto.Equal(stored.Conf, expected.Conf):
+		return fmt.Errorf("the checkpoint's configuration is %v, want %v", stored.Conf, expected.Conf)
+	case len(stored.Machine) != len(expected.Machine):
+		return fmt.Errorf("the checkpoint's state has %d bytes, want %d", len(stored.Machine), len(expected.Machine))
+	}
+
 	if state.Last == state.Start {
 		return nil
 	}
+
 	lo, hi := state.Start.Index+1, state.Last.Index+1
 	got, err := s.Entries(state.Replica, lo, hi, 1<<40)
+	if err != nil {
+		return fmt.Errorf("read entries [%d, %d): %w", lo, hi, err)
+	}
 	want, _ := model.Entries(state.Replica, lo, hi, 1<<40)
-	if err != nil || len(got) != len(want) {
-		return fmt.Errorf("%d entries, %v, want %d", len(got), err, len(want))
+	if len(got) != len(want) {
+		return fmt.Errorf("got %d entries, want %d", len(got), len(want))
 	}
 	for i := range want {
 		g, w := got[i], want[i]

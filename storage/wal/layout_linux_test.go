@@ -115,25 +115,30 @@ func (f *layoutFixture) run(w workload, totalBytes int) {
 	data := make([]byte, max(w.entryBytes, w.lowRateBytes))
 	_, _ = rand.NewChaCha8([32]byte{}).Read(data)
 	states := make([]storage.State, w.partitions+1)
+
 	next := func(i, size int) storage.Append {
 		s := &states[i]
 		s.RaftGroup, s.Replica = 1, storage.ReplicaID(i+1)
 		s.Last.Index++
 		f.live += int64(size)
 		keep := uint64(w.retainBytes / size)
+
 		// Partitions are trimmed at different times.
 		if i > w.permanent && s.Last.Index > keep && (s.Last.Index+uint64(i)*7919)%(keep/2) == 0 {
 			f.live -= int64(s.Last.Index-keep-s.Start.Index) * int64(size)
 			s.Start.Index = s.Last.Index - keep
 		}
+
 		entry := &raftpb.Entry{Index: new(s.Last.Index), Data: data[:size]}
 		return storage.Append{State: *s, Entries: []*raftpb.Entry{entry}, Cold: i%3 != 0}
 	}
+
 	for n := 0; n < totalBytes/w.entryBytes; {
 		var appends []storage.Append
 		for range w.perWrite {
 			appends = append(appends, next(1+n%w.partitions, w.entryBytes))
-			if n++; n%(32*mib/w.entryBytes) == 0 {
+			n++
+			if n%(32*mib/w.entryBytes) == 0 {
 				f.evict(3)
 			}
 		}
@@ -148,8 +153,10 @@ func (f *layoutFixture) run(w workload, totalBytes int) {
 func (f *layoutFixture) reclaimUntil(done func() bool) {
 	f.t.Helper()
 	polltest.Eventually(f.t, "space is reclaimed", func(context.Context) error {
-		for more, err := true, error(nil); more; f.check(err) {
+		for more := true; more; {
+			var err error
 			more, err = f.Reclaim()
+			f.check(err)
 		}
 
 		if !done() {
@@ -164,13 +171,15 @@ func (f *layoutFixture) coldRead(r storage.ReplicaID) float64 {
 	f.check(f.Close()) // mapped pages cannot be evicted
 	f.open()
 	f.evict(0)
+
 	state, size := f.replicaStatus(r).State, 0
 	io := countIO(f.t, func() {
 		for next := state.Start.Index + 1; next <= state.Last.Index; {
 			entries, err := f.Entries(r, next, state.Last.Index+1, mib)
 			f.check(err)
 			for _, e := range entries {
-				next, size = next+1, size+len(e.Data)
+				next++
+				size += len(e.Data)
 			}
 		}
 	})
@@ -186,10 +195,12 @@ func (f *layoutFixture) isWithinSpaceLimit() bool { return f.diskBytes() <= f.li
 func TestLayoutDeletesExpiredDataWithoutReading(t *testing.T) {
 	f := newLayoutFixture(t, true)
 	const total = 160 * mib
+
 	io := countIO(t, func() {
 		f.run(workload{partitions: 8, perWrite: 8, entryBytes: 250_000, retainBytes: 2 * mib}, total)
 		f.reclaimUntil(f.isWithinSpaceLimit)
 	})
+
 	// rchar includes cached reads, and read_bytes includes page faults.
 	if read := max(io["rchar"], io["read_bytes"]); read > total/10 {
 		t.Errorf("read %d MiB while writing %d MiB, want at most 10%%", read/mib, total/mib)
@@ -200,8 +211,10 @@ func TestLayoutDeletesExpiredDataWithoutReading(t *testing.T) {
 func TestLayoutBoundsDiskUsageWithMixedRetention(t *testing.T) {
 	longtest.Require(t)
 	f := newLayoutFixture(t, true)
+
 	f.run(workload{partitions: 8, perWrite: 8, entryBytes: 250_000, retainBytes: mib / 2, permanent: 5}, 280*mib)
 	f.reclaimUntil(f.isWithinSpaceLimit)
+
 	f.check(storage.Verify(t.Context(), f, func(p storage.VerifyProgress) {
 		if p.Report != nil && !p.Report.IsIntact() {
 			t.Errorf("reclamation corrupted live entries: %v", p.Report.Corruptions)
@@ -215,10 +228,13 @@ func TestLayoutBoundsColdReadAmplification(t *testing.T) {
 		f := newLayoutFixture(t, extents)
 		f.run(workload{partitions: 4, perWrite: 2, entryBytes: 100_000, permanent: 4, lowRateBytes: size}, 40*mib)
 		f.reclaimUntil(func() bool { return true })
+
 		for r := range storage.ReplicaID(2) {
 			ratio := f.coldRead(r + 1)
-			if t.Logf("%d-byte entries, replica %d: %.2f", size, r+1, ratio); ratio > 2 {
-				t.Errorf("%d-byte entries: cold read of replica %d read %.1f times its size, want at most 2", size, r+1, ratio)
+			t.Logf("%d-byte entries, replica %d: %.2f", size, r+1, ratio)
+			if ratio > 2 {
+				t.Errorf("%d-byte entries: cold read of replica %d read %.1f times its size, want at most 2",
+					size, r+1, ratio)
 			}
 		}
 	}
@@ -230,12 +246,17 @@ func TestLayoutBoundsWritesToManyBusyPartitions(t *testing.T) {
 	for size, limit := range map[int]float64{16_000: 2.2, 2000: 2.5} { // the WAL and the value log
 		f := newLayoutFixture(t, true)
 		f.segments.grown = [2]int64{total, total} // exclude the zeros, which are written only once
+
 		io := countIO(t, func() {
 			f.run(workload{partitions: 1000, perWrite: 128, entryBytes: size, permanent: 1000}, total)
 			f.check(f.commitBuffered())
 		})
-		if ratio, u := float64(io["write_bytes"])/total, f.Usage(); ratio > limit || u.InExtents > 0 {
-			t.Errorf("%d-byte entries: wrote %.2f times the data, want at most %.1f and no extents: %+v", size, ratio, limit, u)
+
+		if ratio := float64(io["write_bytes"]) / total; ratio > limit {
+			t.Errorf("%d-byte entries: wrote %.2f times the data, want at most %.1f", size, ratio, limit)
+		}
+		if got := f.Usage().InExtents; got > 0 {
+			t.Errorf("%d-byte entries: %d bytes are in extents, want 0", size, got)
 		}
 	}
 }
@@ -250,18 +271,32 @@ func TestLayoutRespectsTransactionLimitWith10000Partitions(t *testing.T) {
 
 // BenchmarkLayout produces the measurements in ADR 8. Run it with -benchtime 1x.
 func BenchmarkLayout(b *testing.B) {
-	for _, c := range []struct {
+	tests := []struct {
 		name  string
 		total int
 		workload
 	}{
-		{"bulk", 2048 * mib, workload{16, 8, 250_000, 24 * mib, 0, 0}},
-		{"mixed", 2048 * mib, workload{16, 8, 250_000, 8 * mib, 4, 16_000}},
-		{"small", 512 * mib, workload{16, 128, 1100, 12 * mib, 0, 0}},
-		{"wide", 1024 * mib, workload{500, 128, 16_000, mib, 0, 0}},
-		{"merged", 2048 * mib, workload{500, 128, 16_000, mib / 2, 250, 0}},
-		{"thin", 512 * mib, workload{1000, 128, 2000, mib / 4, 0, 0}},
-	} {
+		{name: "bulk", total: 2048 * mib, workload: workload{
+			partitions: 16, perWrite: 8, entryBytes: 250_000, retainBytes: 24 * mib,
+		}},
+		{name: "mixed", total: 2048 * mib, workload: workload{
+			partitions: 16, perWrite: 8, entryBytes: 250_000, retainBytes: 8 * mib, permanent: 4, lowRateBytes: 16_000,
+		}},
+		{name: "small", total: 512 * mib, workload: workload{
+			partitions: 16, perWrite: 128, entryBytes: 1100, retainBytes: 12 * mib,
+		}},
+		{name: "wide", total: 1024 * mib, workload: workload{
+			partitions: 500, perWrite: 128, entryBytes: 16_000, retainBytes: mib,
+		}},
+		{name: "merged", total: 2048 * mib, workload: workload{
+			partitions: 500, perWrite: 128, entryBytes: 16_000, retainBytes: mib / 2, permanent: 250,
+		}},
+		{name: "thin", total: 512 * mib, workload: workload{
+			partitions: 1000, perWrite: 128, entryBytes: 2000, retainBytes: mib / 4,
+		}},
+	}
+
+	for _, c := range tests {
 		for _, extents := range []bool{false, true} {
 			b.Run(fmt.Sprintf("%s/extents=%v", c.name, extents), func(b *testing.B) {
 				f := newLayoutFixture(b, extents)
@@ -284,6 +319,7 @@ func benchmarkLayout(b *testing.B, f *layoutFixture, w workload, total int) {
 			f.run(w, total)
 			b.ReportMetric(float64(total)/mib/time.Since(begin).Seconds(), "MiB/s")
 			b.ReportMetric(float64(f.diskBytes())/float64(f.live), "busy-disk/live")
+
 			last, changed := int64(math.MaxInt64), time.Now()
 			f.reclaimUntil(func() bool {
 				if disk := f.diskBytes(); disk != last {
@@ -293,10 +329,12 @@ func benchmarkLayout(b *testing.B, f *layoutFixture, w workload, total int) {
 			})
 		})
 	})
+
 	b.ReportMetric(cpu.Seconds()/float64(total)*(1<<30), "cpu-s/GiB")
 	b.ReportMetric(float64(io["read_bytes"])/float64(total), "read/data")
 	b.ReportMetric(float64(io["write_bytes"])/float64(total), "written/data")
 	b.ReportMetric(float64(f.diskBytes())/float64(f.live), "idle-disk/live")
+
 	states, err := f.Replicas()
 	f.check(err)
 	b.ReportMetric(f.coldRead(states[0].Replica), "cold-read/size")

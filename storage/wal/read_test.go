@@ -17,6 +17,8 @@ func TestConcurrentReadsAreConsistent(t *testing.T) {
 	const first, last = 11, 60
 	writes := longtest.Size[uint64](30, 120)
 	s, states := newTestStore(t)
+
+	// Write n replaces the entries from from(n) to last with entries of term 5+n.
 	from := func(write uint64) uint64 { return first + write*7919%37 }
 	lastWriterOf := func(index, upTo uint64) uint64 { // the last write up to upTo that covered index
 		for upTo > 0 && from(upTo) > index {
@@ -24,12 +26,14 @@ func TestConcurrentReadsAreConsistent(t *testing.T) {
 		}
 		return upTo
 	}
+
 	overwrite := func(write uint64) error {
 		a := storage.Append{State: states[0]}
 		lo := from(write)
 		if write == 0 {
 			lo = first
 		}
+
 		for i := lo; i <= last; i++ {
 			size := 10
 			if i == last && write%9 == 8 {
@@ -45,9 +49,12 @@ func TestConcurrentReadsAreConsistent(t *testing.T) {
 		a.State.Last = storage.Position{Index: last, Term: 5 + write}
 		return s.Write([]storage.Append{a})
 	}
+
 	if err := overwrite(0); err != nil {
 		t.Fatal(err)
 	}
+
+	// The term of the last entry identifies the write that a read must reflect.
 	done := make(chan struct{})
 	var readers sync.WaitGroup
 	for range 3 {
@@ -58,31 +65,41 @@ func TestConcurrentReadsAreConsistent(t *testing.T) {
 					return
 				default:
 				}
+
 				got, err := s.Entries(1, first, last+1, 1<<40)
-				if err != nil || len(got) != last-first+1 {
-					t.Errorf("%d entries, %v", len(got), err)
+				if err != nil {
+					t.Errorf("read during the overwrites: %v", err)
 					return
 				}
+				if want := last - first + 1; len(got) != want {
+					t.Errorf("read %d entries, want %d", len(got), want)
+					return
+				}
+
 				now := got[len(got)-1].GetTerm() - 5
 				for _, e := range got {
-					if is := e.GetTerm() - 5; is != lastWriterOf(e.GetIndex(), now) {
-						t.Errorf("inconsistent read: entry %d is from write %d, but the last entry is from write %d",
-							e.GetIndex(), is, now)
+					writer := e.GetTerm() - 5
+					if want := lastWriterOf(e.GetIndex(), now); writer != want {
+						t.Errorf("read after write %d: entry %d is from write %d, want %d",
+							now, e.GetIndex(), writer, want)
 						return
 					}
 				}
 			}
 		})
 	}
+
 	var failed error
 	for write := range writes {
-		if failed = errors.Join(failed, overwrite(write+1)); write%5 == 4 {
+		failed = errors.Join(failed, overwrite(write+1))
+		if write%5 == 4 {
 			s.flush()
 		}
 	}
 	close(done)
 	readers.Wait()
+
 	if failed != nil {
-		t.Error(failed)
+		t.Errorf("overwrite the log: %v", failed)
 	}
 }

@@ -6,7 +6,6 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
-	"slices"
 	"testing"
 
 	"go.etcd.io/raft/v3/raftpb"
@@ -20,6 +19,7 @@ import (
 func TestWriteNodeRecordSizes(t *testing.T) {
 	s, _ := newTestStore(t)
 	n := storage.Node{NodeID: 3, Peers: map[storage.NodeID]storage.Run{}}
+
 	for id := range storage.NodeID(140) {
 		n.Peers[id] = storage.Run{Incarnation: 1 << 63, ID: 1 << 63}
 		for version := range uint64(2) { // the first write adds a peer and bypasses the WAL
@@ -36,14 +36,16 @@ func TestWriteNodeRecordSizes(t *testing.T) {
 func TestDeletionsKeepUpWithABusyStore(t *testing.T) {
 	s, states := newTestStore(t)
 	const retain, entryBytes = 8000, 37 // including the header
+
 	for range 600 {
 		appendAndTrim(t, s, &states[0], 500, retain)
 	}
-	if s.base.ReplicaStatus(1).State.Last.Index < 20*retain {
-		t.Fatal("test setup: too few entries were flushed to Badger")
+
+	if flushed := s.base.ReplicaStatus(1).State.Last.Index; flushed < 20*retain {
+		t.Fatalf("test setup: %d entries were flushed to Badger, want at least %d", flushed, 20*retain)
 	}
 	if stored := s.base.Usage().InBadger; stored > 4*retain*entryBytes {
-		t.Errorf("Badger has %d entries, but only %d are retained", stored/entryBytes, retain)
+		t.Errorf("Badger has %d entries, want at most 4 times the %d retained ones", stored/entryBytes, retain)
 	}
 }
 
@@ -52,11 +54,16 @@ func TestLowWriteRateReclaimsSpace(t *testing.T) {
 	s, states := newTestStore(t)
 	appendToAll(t, s, states[:1], 1<<20)
 	appendAndTrim(t, s, &states[0], 1, 0)
+
 	for writes := 0; s.base.Usage().InBadger >= 1<<20; writes++ {
 		s.active.created = s.active.created.Add(-cleanupDelay / 10)
 		appendToAll(t, s, states, 10)
-		if err := s.waitForFlush(); err != nil || writes == 500 {
-			t.Fatalf("trimmed entries were not deleted: %v", err)
+		if err := s.waitForFlush(); err != nil {
+			t.Fatalf("flush after %d writes: %v", writes, err)
+		}
+		if writes == 500 {
+			t.Fatalf("Badger has %d bytes after %d writes, want less than the trimmed 1 MiB",
+				s.base.Usage().InBadger, writes)
 		}
 	}
 }
@@ -72,6 +79,7 @@ func appendAndTrim(t *testing.T, s *Store, state *storage.State, entries int, re
 	}
 	a.State = *state
 	a.Checkpoint = &storage.Checkpoint{Position: state.Start, Conf: &raftpb.ConfState{Voters: []uint64{1}}}
+
 	if err := s.Write([]storage.Append{a}); err != nil {
 		t.Fatal(err)
 	}
@@ -81,6 +89,8 @@ func appendAndTrim(t *testing.T, s *Store, state *storage.State, entries int, re
 func TestWritesRejectedAfterWALFailure(t *testing.T) {
 	s, states := newTestStore(t)
 	appendToAll(t, s, states, 100)
+
+	// Fail one write, then let the disk recover.
 	disk := s.segments.files
 	for i := range s.segments.files {
 		s.segments.files[i], _ = os.Open(filepath.Join(dirOf(s), segmentNames[i])) // read-only
@@ -89,35 +99,43 @@ func TestWritesRejectedAfterWALFailure(t *testing.T) {
 		t.Fatal("test setup: write to a read-only segment succeeded")
 	}
 	s.segments.files = disk
+
 	if err := s.WriteNode(storage.Node{NodeID: 3, Incarnation: 8}); err == nil {
 		t.Error("write succeeded after a WAL failure")
 	}
 	if err := s.Close(); err == nil {
 		t.Error("Close succeeded, want an error")
 	}
-	if identity, err := os.ReadFile(filepath.Join(dirOf(s), "NODE")); err != nil ||
-		!bytes.Contains(identity, []byte(`"WALActive":true`)) {
-		t.Errorf("NODE = %.200q, %v; want WALActive while the WAL has unflushed writes", identity, err)
+
+	identity, err := os.ReadFile(filepath.Join(dirOf(s), "NODE"))
+	if err != nil {
+		t.Fatal(err)
 	}
-	if ends, suspect := openAndVerify(t, dirOf(s), 100); !slices.Equal(ends, []uint64{11, 11, 11}) || suspect > 0 {
-		t.Errorf("got last indexes %v and %d suspect replicas", ends, suspect)
+	if !bytes.Contains(identity, []byte(`"WALActive":true`)) {
+		t.Errorf("NODE = %.200q, want WALActive while the WAL has unflushed writes", identity)
 	}
+	expectRecoveredLogs(t, "after the failure", dirOf(s), 100, []uint64{11, 11, 11})
 }
 
 // A write that panics may leave the buffer inconsistent, so Close must leave recovery to the WAL.
 func TestWritesRejectedAfterPanic(t *testing.T) {
 	s, states := newTestStore(t)
 	appendToAll(t, s, states, 100)
+
+	// A write without a buffer panics.
 	active := s.active
 	s.active = nil
 	err := s.Write([]storage.Append{{State: states[0]}})
-	if s.active = active; !errors.As(err, new(*panics.Error)) {
+	s.active = active
+	if !errors.As(err, new(*panics.Error)) {
 		t.Fatalf("got error %v, want the panic", err)
 	}
-	if s.Write([]storage.Append{{State: states[0]}}) == nil || s.Close() == nil {
-		t.Error("a write or Close succeeded after a panic")
+
+	if err := s.Write([]storage.Append{{State: states[0]}}); err == nil {
+		t.Error("Write succeeded after a panic, want an error")
 	}
-	if ends, suspect := openAndVerify(t, dirOf(s), 100); !slices.Equal(ends, []uint64{11, 11, 11}) || suspect > 0 {
-		t.Errorf("got last indexes %v and %d suspect replicas", ends, suspect)
+	if err := s.Close(); err == nil {
+		t.Error("Close succeeded after a panic, want an error")
 	}
+	expectRecoveredLogs(t, "after the panic", dirOf(s), 100, []uint64{11, 11, 11})
 }

@@ -55,15 +55,18 @@ func faultChildMain(dir string) {
 			os.Exit(1)
 		}
 	}
+
 	done, err := strconv.ParseUint(os.Getenv(killStepEnv), 10, 64)
 	exitOnError(err)
 	until, err := strconv.ParseUint(os.Getenv(failUntilEnv), 10, 64)
 	exitOnError(err)
 	killed := done == 0 // the initial run, whose directory the other runs copy
+
 	model := memory.New()
 	for n := range done {
 		exitOnError(heavyStep(model, n+1)(model))
 	}
+
 	s := openInChild(dir, done, exitOnError)
 	for done < until {
 		done++
@@ -71,6 +74,7 @@ func faultChildMain(dir string) {
 		exitOnError(do(s))
 		exitOnError(do(model))
 		fmt.Println(done)
+
 		if done%7 == 0 {
 			_, err := s.Reclaim()
 			exitOnError(err)
@@ -84,6 +88,7 @@ func faultChildMain(dir string) {
 			s = openInChild(dir, done, exitOnError)
 		}
 	}
+
 	if killed {
 		time.Sleep(polltest.HangTimeout) //nolint:forbidigo // waits to be killed at exactly this step
 	}
@@ -133,6 +138,7 @@ func heavyStep(model *memory.Store, step uint64) func(storage.Store) error {
 	case step%2 == 0:
 		size, n = 1<<20, 8
 	}
+
 	state := states[int(step)%len(states)]
 	a := storage.Append{
 		Checkpoint: &storage.Checkpoint{Position: state.Last, Conf: &raftpb.ConfState{Voters: []uint64{step}}},
@@ -210,6 +216,17 @@ type childResult struct {
 	counts      map[string]int // system calls by kind
 }
 
+// expectNoHangOrCorruption checks that the child finished in time and reported no corruption.
+func (r childResult) expectNoHangOrCorruption(t *testing.T) {
+	t.Helper()
+	if r.hung {
+		t.Errorf("child timed out; stderr:\n%.20000s", r.stderr)
+	}
+	if len(r.corruptions) > 0 {
+		t.Errorf("child reported corruption %v, want none; stderr:\n%.20000s", r.corruptions, r.stderr)
+	}
+}
+
 // forkMu prevents opening a store during a fork, because the child inherits directory locks until
 // exec.
 var forkMu sync.Mutex
@@ -227,6 +244,7 @@ func runFaultChild(t *testing.T, dir string, done, until uint64, f fault) childR
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	var mu sync.Mutex // guards counts
 	forkMu.Lock()
 	err = syscallfault.Start(child, func(c syscallfault.Call) unix.Errno {
@@ -243,17 +261,20 @@ func runFaultChild(t *testing.T, dir string, done, until uint64, f fault) childR
 		return 0
 	})
 	forkMu.Unlock()
+
 	if errors.Is(err, syscallfault.ErrUnsupported) {
 		t.Skip(err)
 	}
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	hung := make(chan struct{})
 	timeout := time.AfterFunc(polltest.HangTimeout, func() {
 		close(hung)
 		_ = child.Process.Signal(unix.SIGQUIT)
 	})
+
 	for lines := bufio.NewScanner(out); lines.Scan(); {
 		if reason, ok := strings.CutPrefix(lines.Text(), corruptPrefix); ok {
 			r.corruptions = append(r.corruptions, reason)
@@ -264,11 +285,13 @@ func runFaultChild(t *testing.T, dir string, done, until uint64, f fault) childR
 			_ = child.Process.Kill()
 		}
 	}
+
 	_ = child.Wait()
 	if !timeout.Stop() {
 		<-hung
 		r.hung = true
 	}
+
 	r.stderr = stderr.String()
 	mu.Lock()
 	defer mu.Unlock()
@@ -289,14 +312,17 @@ func verifyAcked(t *testing.T, dir string, acked uint64) error {
 	for n := range acked {
 		do(n + 1)
 	}
+
 	forkMu.Lock()
 	s, err := Open(testOptions(t, dir))
 	forkMu.Unlock()
 	if err != nil {
 		return err
 	}
+
 	if err = compareStores(s, model); err != nil && acked < failSteps {
-		if do(acked + 1); compareStores(s, model) == nil {
+		do(acked + 1)
+		if compareStores(s, model) == nil {
 			err = nil
 		}
 	}
@@ -314,7 +340,8 @@ func (f fault) injectAndVerify(t *testing.T, begin string, done uint64) {
 
 	// The counts of other calls vary with background work, but the workload determines these.
 	if f.isDirect() && r.counts[f.kind] < f.number {
-		t.Errorf("the fault did not occur: %v", r.counts)
+		t.Errorf("the fault did not occur: got %d calls of %q, want at least %d; all calls: %v",
+			r.counts[f.kind], f.kind, f.number, r.counts)
 	}
 	mustFallBack := f.isDirect() && f.errno == unix.EINVAL
 	if mustFallBack && r.acked != failSteps {
@@ -336,15 +363,16 @@ func (f fault) injectAndVerify(t *testing.T, begin string, done uint64) {
 }
 
 // After any failed system call, the process must exit or continue without hanging, and all
-// acknowledged writes must survive. TROUPE_SYSCALL_FAULTS=all tests every kind of call at many points,
-// which takes an hour.
+// acknowledged writes must survive. TROUPE_SYSCALL_FAULTS=all tests every kind of call at many
+// points, which takes an hour.
 func TestSyscallFailureLosesNoAckedWrites(t *testing.T) {
 	longtest.Require(t)
 	killed := t.TempDir()
 	done := runFaultChild(t, killed, 0, failKilled, fault{}).acked
 	if done != failKilled {
-		t.Fatalf("child exited early after step %d", done)
+		t.Fatalf("child exited after step %d, want %d", done, failKilled)
 	}
+
 	all := regressionFaults
 	if os.Getenv("TROUPE_SYSCALL_FAULTS") == "all" {
 		all = enumerateFaults(t, killed, done)
@@ -371,7 +399,8 @@ var regressionFaults = []fault{
 	{kind: "pwrite N.ext", number: 2, always: true, errno: unix.ENOSPC},
 	{kind: "fsync N.vlog", number: 2, errno: unix.EIO},
 	{kind: "fdatasync N.ext", number: 2, errno: unix.EIO},
-	// A direct write fails, or falls back to the page cache, after a part of its append was written.
+	// A direct write fails, or falls back to the page cache, after a part of its append was
+	// written.
 	{kind: "pwrite N.ext direct", number: 2, errno: unix.ENOSPC},
 	{kind: "pwrite N.ext direct", number: 2, errno: unix.EINVAL},
 	// The file system does not support direct I/O.
@@ -384,13 +413,16 @@ func TestSyscallFailureDuringOpen(t *testing.T) {
 	longtest.Require(t)
 	killed := t.TempDir()
 	done := runFaultChild(t, killed, 0, failKilled, fault{}).acked
+
 	before := regressionFaults[:1]
 	if os.Getenv("TROUPE_SYSCALL_FAULTS") == "all" {
 		before = regressionFaults
 	}
+
 	for _, f := range before {
 		left := copyDir(t, killed)
 		acked := runFaultChild(t, left, done, failSteps, f).acked
+
 		all := []fault{{kind: "getdents N", number: 31, errno: unix.EIO}}
 		if os.Getenv("TROUPE_SYSCALL_FAULTS") == "all" {
 			all = nil
@@ -400,13 +432,14 @@ func TestSyscallFailureDuringOpen(t *testing.T) {
 				}
 			}
 		}
+
 		for _, second := range all {
 			t.Run(f.String()+"_and_"+second.String(), func(t *testing.T) {
 				t.Parallel()
 				dir := copyDir(t, left)
-				if r := runFaultChild(t, dir, acked, acked, second); r.hung || len(r.corruptions) > 0 {
-					t.Errorf("hung: %v; corruption: %v", r.hung, r.corruptions)
-				}
+
+				runFaultChild(t, dir, acked, acked, second).expectNoHangOrCorruption(t)
+
 				if err := verifyAcked(t, dir, acked); err != nil {
 					t.Errorf("store lost writes acknowledged up to step %d: %v", acked, err)
 				}
@@ -415,8 +448,8 @@ func TestSyscallFailureDuringOpen(t *testing.T) {
 	}
 }
 
-// newStoreWithUnflushedWrites returns a crash image with a table, and with entries of each replica in
-// the value log and the WAL.
+// newStoreWithUnflushedWrites returns a crash image with a table, and with entries of each replica
+// in the value log and the WAL.
 func newStoreWithUnflushedWrites(t *testing.T) (dir string) {
 	t.Helper()
 	s, states := newTestStore(t)
@@ -424,6 +457,7 @@ func newStoreWithUnflushedWrites(t *testing.T) (dir string) {
 	if err := s.Close(); err != nil {
 		t.Fatal(err)
 	}
+
 	s, err := Open(testOptions(t, dirOf(s)))
 	if err != nil {
 		t.Fatal(err)
@@ -440,23 +474,22 @@ func TestOpenRetriesReadErrors(t *testing.T) {
 	longtest.Require(t)
 	image := newStoreWithUnflushedWrites(t)
 	want, _ := openAndVerify(t, copyDir(t, image), unflushedEntryBytes)
+
 	for kind, n := range runFaultChild(t, copyDir(t, image), 1, 1, fault{}).counts {
 		for f := (fault{kind: kind, number: 1, errno: unix.EIO}); f.isRead() && f.number <= n; f.number++ {
 			t.Run(f.String(), func(t *testing.T) {
 				dir := copyDir(t, image)
-				if r := runFaultChild(t, dir, 1, 1, f); r.hung || len(r.corruptions) > 0 {
-					t.Errorf("hung: %v, corruption: %v", r.hung, r.corruptions)
-				}
-				if got, suspect := openAndVerify(t, dir, unflushedEntryBytes); !slices.Equal(got, want) || suspect > 0 {
-					t.Errorf("got last indexes %v and %d suspect replicas, want %v and none", got, suspect, want)
-				}
+
+				runFaultChild(t, dir, 1, 1, f).expectNoHangOrCorruption(t)
+
+				expectRecoveredLogs(t, "after the failed read", dir, unflushedEntryBytes, want)
 			})
 		}
 	}
 }
 
-// A replica whose WAL records were skipped stays suspect after it becomes readable, even if a second
-// fault affects the retention of these records.
+// A replica whose WAL records were skipped stays suspect after it becomes readable, even if a
+// second fault affects the retention of these records.
 func TestSkippedWritesSurviveSecondFault(t *testing.T) {
 	image := newStoreWithUnflushedWrites(t)
 	for _, f := range []fault{
@@ -467,11 +500,14 @@ func TestSkippedWritesSurviveSecondFault(t *testing.T) {
 			dir := copyDir(t, image)
 			toggleBitAfter(t, dir, "*.vlog", "replica 1, entry 1")
 			if r := runFaultChild(t, dir, 1, 1, f); r.counts[f.kind] < f.number {
-				t.Fatalf("the fault did not occur: %v", r.counts)
+				t.Fatalf("the fault did not occur: got %d calls, want at least %d; all calls: %v",
+					r.counts[f.kind], f.number, r.counts)
 			}
+
+			// The value log is intact again, but the replica still lacks the skipped writes.
 			toggleBitAfter(t, dir, "*.vlog", "replica 1, entry 1")
 			if got, suspect := openAndVerify(t, dir, unflushedEntryBytes); suspect != 1 {
-				t.Errorf("got last indexes %v and %d suspect replicas, want 1", got, suspect)
+				t.Errorf("got %d suspect replicas with last indexes %v, want 1", suspect, got)
 			}
 			if files.SizeOf(dir, unreplayedPrefix+"*") == 0 {
 				t.Error("the segments were not retained")
@@ -489,6 +525,7 @@ func TestOpenWithUnreadableLogTail(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	at := storage.Position{Index: 10, Term: 5}
 	a := storage.Append{
 		State: storage.State{RaftGroup: 9, Replica: 1, Term: 5, Start: at, Last: storage.Position{Index: 11, Term: 5}},
@@ -497,20 +534,42 @@ func TestOpenWithUnreadableLogTail(t *testing.T) {
 	if err := errors.Join(s.WriteNode(storage.Node{NodeID: 3}), s.Write([]storage.Append{a}), s.Close()); err != nil {
 		t.Fatal(err)
 	}
-	log := fault{kind: "pread wal-N.log", number: 1, errno: unix.EIO}
-	for _, c := range []struct {
-		fault
+
+	// The starts use the same directory, so their order matters.
+	unreadableWAL := fault{kind: "pread wal-N.log", number: 1, errno: unix.EIO}
+	starts := []struct {
+		name           string
+		fault          fault
 		exits, corrupt bool
 	}{
-		{log, false, false},
-		// This startup fails after marking the store open.
-		{fault{kind: "open N.vlog", number: 1, errno: unix.EMFILE}, true, false}, {log, false, false},
-		{fault{kind: "read N.vlog", number: 1, always: true, errno: unix.EIO}, true, true}, {},
-	} {
-		r := runFaultChild(t, dir, 1, 1, c.fault)
-		if ended := strings.Contains(r.stderr, "ended:"); r.hung || ended != c.exits ||
-			(len(r.corruptions) > 0) != c.corrupt {
-			t.Errorf("%v: hung: %v, corruption: %v\n%s", c.fault, r.hung, r.corruptions, r.stderr)
+		{name: "unreadable WAL after a clean close", fault: unreadableWAL},
+		{
+			name:  "failure after marking the store open",
+			fault: fault{kind: "open N.vlog", number: 1, errno: unix.EMFILE},
+			exits: true,
+		},
+		{name: "unreadable WAL after an interrupted start", fault: unreadableWAL},
+		{
+			name:    "unreadable value log",
+			fault:   fault{kind: "read N.vlog", number: 1, always: true, errno: unix.EIO},
+			exits:   true,
+			corrupt: true,
+		},
+		{name: "readable again"},
+	}
+
+	for _, start := range starts {
+		r := runFaultChild(t, dir, 1, 1, start.fault)
+
+		if r.hung {
+			t.Errorf("%s: child timed out\n%s", start.name, r.stderr)
+		}
+		if exited := strings.Contains(r.stderr, "ended:"); exited != start.exits {
+			t.Errorf("%s: exited with an error = %t, want %t\n%s", start.name, exited, start.exits, r.stderr)
+		}
+		if corrupt := len(r.corruptions) > 0; corrupt != start.corrupt {
+			t.Errorf("%s: reported corruption = %t %v, want %t\n%s",
+				start.name, corrupt, r.corruptions, start.corrupt, r.stderr)
 		}
 	}
 }
@@ -524,12 +583,18 @@ func TestOpenIgnoresUnreadableDisabledWAL(t *testing.T) {
 	if err := errors.Join(s.Close(), os.Remove(first), os.Mkdir(first, 0o700)); err != nil {
 		t.Fatal(err)
 	}
+
 	s, err := Open(testOptions(t, dir))
-	if err != nil || s.segments != nil {
-		t.Fatalf("Open = %v, want a store with the WAL disabled", err)
+	if err != nil {
+		t.Fatalf("open without the first segment: %v", err)
+	}
+	if s.segments != nil {
+		t.Fatal("test setup: the WAL is enabled, want it disabled")
 	}
 	appendToAll(t, s, states, 10)
-	saved := map[string][]byte{"NODE": nil, "FLOOR": nil} // restored later to simulate a crash
+
+	// Simulate a crash by restoring these files after the close.
+	saved := map[string][]byte{"NODE": nil, "FLOOR": nil}
 	for name := range saved {
 		if saved[name], err = os.ReadFile(filepath.Join(dir, name)); err != nil {
 			t.Fatal(err)
@@ -543,9 +608,12 @@ func TestOpenIgnoresUnreadableDisabledWAL(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	r := runFaultChild(t, dir, 1, 1, fault{kind: "pread wal-N.log", number: 1, errno: unix.EIO})
-	if r.hung || len(r.corruptions) > 0 || strings.Contains(r.stderr, "ended:") {
-		t.Errorf("hung: %v, corruption: %v\n%s", r.hung, r.corruptions, r.stderr)
+
+	r.expectNoHangOrCorruption(t)
+	if strings.Contains(r.stderr, "ended:") {
+		t.Errorf("child exited with an error, want the read error to be ignored:\n%s", r.stderr)
 	}
 }
 
@@ -557,7 +625,8 @@ func enumerateFaults(t *testing.T, begin string, done uint64) (all []fault) {
 		n := counts[kind]
 		for number := 1; number <= n; number += 1 + number/8 {
 			for _, always := range []bool{false, true} {
-				if f := (fault{kind, number, always, errnoOf(kind)}); only.MatchString(f.String()) {
+				f := fault{kind: kind, number: number, always: always, errno: errnoOf(kind)}
+				if only.MatchString(f.String()) {
 					all = append(all, f)
 				}
 			}

@@ -19,10 +19,13 @@ func TestRoutingIgnoresEarlierWrites(t *testing.T) {
 	for range 20 {
 		appendToAll(t, s, states, 10)
 	}
+
 	for size, want := range map[int]bool{bypassBytes - 1: true, bypassBytes: false} {
-		err := s.write(nextWrite(&states[0], size))
-		if logged := !s.active.isEmpty(); err != nil || logged != want {
-			t.Errorf("write of %d bytes: logged = %v, want %v; error: %v", size, logged, want, err)
+		if err := s.write(nextWrite(&states[0], size)); err != nil {
+			t.Errorf("write of %d bytes: %v", size, err)
+		}
+		if logged := !s.active.isEmpty(); logged != want {
+			t.Errorf("write of %d bytes: logged = %t, want %t", size, logged, want)
 		}
 	}
 }
@@ -32,13 +35,17 @@ func TestBufferFlushesOnlyWhenDue(t *testing.T) {
 	for range 20 {
 		appendToAll(t, s, states, 10)
 	}
+
 	for buffered := s.active.bytes; buffered <= minFlushBytes; {
 		if err := s.write(nextWrite(&states[0], largeEntryBytes)); err != nil {
 			t.Fatal(err)
 		}
+
 		buffered += largeEntryBytes + blockBytes + entryMemoryBytes
-		if flushed := s.active.isEmpty(); flushed != (buffered > minFlushBytes) {
-			t.Fatalf("after %d bytes: flushed = %v, threshold is %d", buffered, flushed, minFlushBytes)
+		want := buffered > minFlushBytes
+		if flushed := s.active.isEmpty(); flushed != want {
+			t.Fatalf("after %d bytes: flushed = %t, want %t with a threshold of %d",
+				buffered, flushed, want, minFlushBytes)
 		}
 	}
 }
@@ -53,16 +60,23 @@ func TestBufferFormsLargePacksWithinItsLimit(t *testing.T) {
 			states[i] = storage.State{RaftGroup: 9, Replica: storage.ReplicaID(replicas + 1 + i)}
 		}
 		appendToAll(t, s, states, 1) // creation bypasses the WAL
+
+		// Write until the buffer is flushed.
 		segment := s.segments.files[s.segments.current]
 		appendToAll(t, s, states, size)
 		for !s.active.isEmpty() {
 			appendToAll(t, s, states, size)
 		}
+
 		if got := states[0].Last.Index - 1; got != want {
 			t.Errorf("limit %d: flushed %d entries per log, want %d", limit, got, want)
 		}
-		if info, err := segment.Stat(); err != nil || info.Size() != int64(want*logs*size)+segmentGrowthBytes {
-			t.Errorf("limit %d: the segment did not grow to the next step: %+v, %v", limit, info, err)
+		info, err := segment.Stat()
+		if err != nil {
+			t.Fatal(err)
+		}
+		if wantSize := int64(want*logs*size) + segmentGrowthBytes; info.Size() != wantSize {
+			t.Errorf("limit %d: the segment has %d bytes, want the next step of %d", limit, info.Size(), wantSize)
 		}
 	}
 }

@@ -13,15 +13,20 @@ func TestUsageReturnsWhileDiskIsStalled(t *testing.T) {
 	checkReturns := func(operation string) {
 		t.Helper()
 		returned := make(chan struct{})
-		go func() { _ = s.Usage(); close(returned) }()
+		go func() {
+			_ = s.Usage()
+			close(returned)
+		}()
 		select {
 		case <-returned:
 		case <-time.After(polltest.HangTimeout):
 			t.Errorf("Usage blocked while %s was stalled", operation)
 		}
 	}
+
 	s.writer.Lock()
 	checkReturns("a write")
+
 	before := s.lastFlush
 	s.lastFlush = &flushJob{done: make(chan struct{})}
 	s.writer.Unlock()
@@ -33,10 +38,15 @@ func TestUsageReturnsWhileDiskIsStalled(t *testing.T) {
 func TestUsageCountsBufferedEntriesWithoutFlushing(t *testing.T) {
 	s, states := newTestStore(t)
 	want := s.Usage().Live + replicas*1000
+
 	appendToAll(t, s, states, 1000)
-	if got := s.Usage().Live; got != want || s.active.isEmpty() {
-		t.Errorf("%d bytes are live, want %d; flushed: %v", got, want, s.active.isEmpty())
+	if got := s.Usage().Live; got != want {
+		t.Errorf("%d bytes are live before the flush, want %d", got, want)
 	}
+	if s.active.isEmpty() {
+		t.Error("the buffer is empty after Usage, want the entries to remain buffered")
+	}
+
 	s.flush()
 	if got := s.Usage().Live; got != want {
 		t.Errorf("%d bytes are live after the flush, want %d", got, want)
