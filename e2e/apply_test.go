@@ -56,6 +56,8 @@ func TestApplyAtServerStartupExitsOrReportsRejection(t *testing.T) {
 		"server", "--apply=apply.yaml", "--listeners=PLAINTEXT://" + address,
 		"--advertised.listeners=PLAINTEXT://127.0.0.1:1",
 	}
+
+	// An invalid file is a configuration error.
 	writeApplyFile(t, dir, "topic: []")
 	startProcess(t, dir, args...).waitExit(78)
 
@@ -68,8 +70,11 @@ func TestApplyAtServerStartupExitsOrReportsRejection(t *testing.T) {
 		rejected := startProcess(t, dir, args...)
 		rejected.waitExit(1)
 		output := rejected.output()
-		if !strings.Contains(output, "INVALID_REPLICATION_FACTOR") || strings.Contains(output, "ready for clients") {
-			t.Errorf("want the rejection and no readiness in:\n%s", output)
+		if !strings.Contains(output, "INVALID_REPLICATION_FACTOR") {
+			t.Errorf("want INVALID_REPLICATION_FACTOR in the output:\n%s", output)
+		}
+		if strings.Contains(output, "ready for clients") {
+			t.Errorf("the node announced readiness although it rejected the file:\n%s", output)
 		}
 	}
 
@@ -90,7 +95,7 @@ func TestApplyAtServerStartupExitsOrReportsRejection(t *testing.T) {
 		t.Error("the node announced readiness before it applied the file")
 	}
 	client := newClient(t, port, kgo.RequestRetries(0))
-	if client.Ping(t.Context()) == nil {
+	if err := client.Ping(t.Context()); err == nil {
 		t.Error("the node served a client before it applied the file")
 	}
 
@@ -98,8 +103,11 @@ func TestApplyAtServerStartupExitsOrReportsRejection(t *testing.T) {
 	explain := startProcess(t, dir, "explain", "node", "1", "-b", address)
 	explain.waitExit(1)
 	got := explain.output()
-	if !strings.Contains(got, "cannot apply apply.yaml") || strings.Contains(got, "protocol mismatch") {
-		t.Errorf("got this explanation, want only the rejected file:\n%s", got)
+	if !strings.Contains(got, "cannot apply apply.yaml") {
+		t.Errorf("want the rejected file in the explanation:\n%s", got)
+	}
+	if strings.Contains(got, "protocol mismatch") {
+		t.Errorf("want no protocol mismatch in the explanation:\n%s", got)
 	}
 
 	// Without the ACL, the node serves clients and reports the rejection.
@@ -175,9 +183,11 @@ func TestApplyWaitsForDevCluster(t *testing.T) {
 	writeApplyFile(t, dir, "{topics: [{name: orders, partitions: 2}], users: [{name: bob, passwordEnv: PATH}]}")
 	dev := startProcess(t, dir, "dev", "--nodes=1", fmt.Sprint("--base-port=", port), "--apply=apply.yaml")
 	dev.waitOutput("ready in")
+
 	if before, _, _ := strings.Cut(dev.output(), "ready in"); !strings.Contains(before, "orders  applied") {
-		t.Error("the cluster announced readiness before it applied the file")
+		t.Errorf("the cluster announced readiness before it applied the file:\n%s", dev.output())
 	}
+
 	waiting.waitExit(0)
 	dev.cmd.Process.Signal(os.Interrupt)
 	dev.waitExit(0)
@@ -194,10 +204,16 @@ func TestApplyAtServerRestartPreservesLaterChanges(t *testing.T) {
 		server := startProcess(t, dir, "server", "--apply=apply.yaml",
 			fmt.Sprint("--listeners=PLAINTEXT://127.0.0.1:", port))
 		server.waitOutput("ready for clients")
+
 		admin := kadm.NewClient(newClient(t, port))
-		if users, err := admin.DescribeUserSCRAMs(t.Context()); err != nil || len(users) != wantUsers {
-			t.Fatalf("%s: got users %v, error %v, want %d users", file, users, err, wantUsers)
+		users, err := admin.DescribeUserSCRAMs(t.Context())
+		if err != nil {
+			t.Fatalf("%s: describe the users: %v", file, err)
 		}
+		if len(users) != wantUsers {
+			t.Fatalf("%s: got users %v, want %d", file, users, wantUsers)
+		}
+
 		then(admin)
 		server.cmd.Process.Kill()
 		server.waitExit(-1)
@@ -206,18 +222,34 @@ func TestApplyAtServerRestartPreservesLaterChanges(t *testing.T) {
 		t.Helper()
 		startProcess(t, dir, append(args, "-b", fmt.Sprint("127.0.0.1:", port))...).waitExit(0)
 	}
+
+	// Apply the file, then change the cluster by other means.
 	const file = "{topics: [{name: orders, partitions: 1}], users: [{name: bob, passwordEnv: PATH}]}"
 	withServer(file, 1, func(admin *kadm.Client) {
 		run("user", "delete", "bob", "--yes")
-		if r, err := admin.UpdatePartitions(t.Context(), 2, "orders"); err != nil || r.Error() != nil {
-			t.Fatal(r, err)
+
+		updated, err := admin.UpdatePartitions(t.Context(), 2, "orders")
+		if err != nil {
+			t.Fatalf("request more partitions: %v", err)
 		}
+		if err := updated.Error(); err != nil {
+			t.Fatalf("add a partition: %v", err)
+		}
+
 		// This request replaces all cluster-wide settings.
-		if r, err := admin.AlterBrokerConfigsState(t.Context(), nil); err != nil || r[0].Err != nil {
-			t.Fatal(r, err)
+		altered, err := admin.AlterBrokerConfigsState(t.Context(), nil)
+		if err != nil {
+			t.Fatalf("request to replace the settings: %v", err)
+		}
+		if err := altered[0].Err; err != nil {
+			t.Fatalf("replace the settings: %v", err)
 		}
 	})
+
+	// A changed file creates its new user.
 	withServer(strings.Replace(file, "bob", "eve", 1), 1, func(*kadm.Client) {})
+
+	// The first file does not restore bob. Neither does a file that the CLI applied restore carol.
 	const edited = "users: [{name: carol, passwordEnv: PATH}]"
 	withServer(file, 1, func(*kadm.Client) {
 		writeApplyFile(t, dir, edited)
@@ -233,9 +265,11 @@ func TestApplyRejectsPasswordsOfDevUsers(t *testing.T) {
 
 	dir, port := t.TempDir(), cluster.FreeRange(t, 6)
 	writeApplyFile(t, dir, "users: [{name: alice, passwordEnv: PATH}]")
+
 	dev := startProcess(t, dir, "dev", "--nodes=1", fmt.Sprint("--base-port=", port), "--sasl", "--apply=apply.yaml")
 	dev.waitExit(1)
-	if !strings.Contains(dev.output(), `generates the password of "alice"`) {
-		t.Error("the error does not explain the conflict")
+
+	if got, want := dev.output(), `generates the password of "alice"`; !strings.Contains(got, want) {
+		t.Errorf("want %q in the output:\n%s", want, got)
 	}
 }

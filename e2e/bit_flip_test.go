@@ -31,6 +31,7 @@ func TestBitFlipsHeal(t *testing.T) {
 			rounds = append(rounds, []string{"*"})
 		}
 	}
+
 	random := rand.New(rand.NewPCG(longtest.Seed(t), 0))
 	r := startRejoin(t)
 	if len(rounds) > 2 {
@@ -40,21 +41,25 @@ func TestBitFlipsHeal(t *testing.T) {
 	r.writeExtent()
 	r.startLoad()
 	r.startWatch()
+
 	outcomes := map[string]int{}
 	for i, patterns := range rounds {
 		r.victim = r.c.Nodes[random.IntN(len(r.c.Nodes))]
 		waitSafeToRestart(t, r.victim, r.victim) // The ISR may still include a newly quarantined replica.
 		r.victim.WaitCaughtUp(bulkTopic)         // Otherwise, its extent file can be empty.
+
 		begin := time.Now()
 		locations, outcome := r.flipBitsAndRecover(random, patterns)
 		outcomes[outcome]++
 		t.Logf("round %d: node %d, %s: %s; recovered after %s", i+1, r.victim.ID, strings.Join(locations, ", "),
 			outcome, time.Since(begin).Round(100*time.Millisecond))
+
 		if i == 0 && outcome != outcomeQuarantined {
-			t.Errorf("corrupt SSTable and manifest: got outcome %s, want a quarantined store", outcome)
+			t.Errorf("corrupt SSTable and manifest: got outcome %q, want %q", outcome, outcomeQuarantined)
 		}
 	}
 	t.Logf("%d bits flipped in %d rounds: %v", flips, len(rounds), outcomes)
+
 	r.stopAndVerify()
 	for _, n := range r.c.Nodes {
 		polltest.Eventually(t, "at most one quarantined store is retained",
@@ -80,14 +85,17 @@ func (r *rejoinFixture) flipBitsAndRecover(random *rand.Rand, patterns []string)
 	} else {
 		r.victim.Kill()
 	}
+
 	r.load.Wait(100, polltest.HangTimeout)
 	for _, p := range patterns {
 		locations = append(locations, r.victim.Flip(random, p).String())
 	}
+
 	r.victim.Restart()
 	r.waitRepaired()
 	out, code := runAdminCommand(r.t, r.victim, "storage", "verify") // Detect corruption in unread data.
 	after := r.countCorruptionEvents()
+
 	switch {
 	case after.quarantined > before.quarantined:
 		outcome = outcomeQuarantined
@@ -106,9 +114,11 @@ func (r *rejoinFixture) flipBitsAndRecover(random *rand.Rand, patterns []string)
 	default:
 		outcome = "unused space"
 	}
+
 	if code != 0 && !strings.Contains(out, "CORRUPT") {
-		r.t.Fatalf("troupe storage verify: exit code %d\n%s", code, out)
+		r.t.Fatalf("troupe storage verify exited with code %d, want 0 or a report of corruption:\n%s", code, out)
 	}
+
 	r.waitRepaired()
 	r.waitStorageVerified()
 	r.c.WaitInSync(rejoinTopic)

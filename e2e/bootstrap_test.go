@@ -17,6 +17,7 @@ import (
 func TestBootstrapDetectsGrownCluster(t *testing.T) {
 	longtest.Require(t)
 	t.Parallel()
+
 	c := newCluster(t, 1)
 	skipUnlessTroupe(t, c)
 	first := c.Node(1)
@@ -30,6 +31,8 @@ func TestBootstrapDetectsGrownCluster(t *testing.T) {
 		n.Start()
 	}
 	c.WaitReady()
+
+	// Let the added nodes become voters, so that the cluster can continue without node 1.
 	c.CreateTopic("orders", 3, 3)
 	waitBalanced(t, first, 1, 2, 3)
 	polltest.Eventually(t, "the added nodes are voters", func(ctx context.Context) error {
@@ -37,8 +40,8 @@ func TestBootstrapDetectsGrownCluster(t *testing.T) {
 			return errors.New(out)
 		}
 
-		// can-restart follows the Raft group. "cluster replace" follows the metadata, which records the
-		// promotion later.
+		// can-restart follows the Raft group. "cluster replace" follows the metadata, which records
+		// the promotion later.
 		moves, err := first.Moves(ctx)
 		if err != nil {
 			return err
@@ -51,10 +54,12 @@ func TestBootstrapDetectsGrownCluster(t *testing.T) {
 		return nil
 	})
 	c.WaitMetadata() // The added nodes must know of their promotion without node 1.
+
 	for _, n := range c.Nodes {
 		n.Kill()
 	}
 
+	// With an empty disk, node 1 must wait instead of forming a second cluster.
 	first.Wipe()
 	first.Start()
 	waiting := regexp.MustCompile("waiting for nodes to form the cluster.*" + addresses[1])
@@ -68,15 +73,21 @@ func TestBootstrapDetectsGrownCluster(t *testing.T) {
 		return nil
 	})
 
+	// The returning nodes reject node 1 until the operator replaces it.
 	for _, n := range added {
 		n.Start()
 	}
-	if code, out := first.WaitExit(polltest.HangTimeout); code != 1 || !strings.Contains(out, "cluster replace 1") {
-		t.Fatalf("got exit code %d, want 1 and the remedy:\n%s", code, out)
+	code, out := first.WaitExit(polltest.HangTimeout)
+	if code != 1 {
+		t.Fatalf("node 1 exited with code %d, want 1:\n%s", code, out)
 	}
+	if want := "cluster replace 1"; !strings.Contains(out, want) {
+		t.Fatalf("want the remedy %q in the output:\n%s", want, out)
+	}
+
 	added[0].WaitReady()
 	if out, code := runAdminCommand(t, added[0], "cluster", "replace", "1", "--yes"); code != 0 {
-		t.Fatalf("replace: %s", out)
+		t.Fatalf("cluster replace exited with code %d, want 0: %s", code, out)
 	}
 	first.Start()
 	c.WaitReady()

@@ -18,8 +18,11 @@ func TestConsoleShowsNoLeaderAfterQuorumLoss(t *testing.T) {
 	c := startCluster(t, 3)
 	skipUnlessTroupe(t, c)
 	c.CreateTopicAt("pair", []int32{1, 2})
+
+	leaderlessTexts := map[string]string{"/console/topics": "1 leaderless", "/console/topics/pair": `bad">none<`}
 	awaitPages := func(leaderless bool) {
-		for path, text := range map[string]string{"/console/topics": "1 leaderless", "/console/topics/pair": `bad">none<`} {
+		t.Helper()
+		for path, text := range leaderlessTexts {
 			polltest.Eventually(t, path+" agrees with the status", func(ctx context.Context) error {
 				page, err := c.Node(3).Get(ctx, path)
 				if err == nil && strings.Contains(string(page), text) != leaderless {
@@ -30,8 +33,10 @@ func TestConsoleShowsNoLeaderAfterQuorumLoss(t *testing.T) {
 		}
 	}
 	awaitPages(false)
+
 	c.Node(2).Kill()
 	awaitPages(true)
+
 	c.Node(2).Restart()
 	awaitPages(false)
 }

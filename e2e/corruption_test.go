@@ -28,6 +28,8 @@ func TestCorruptMajorityWaitsForRepair(t *testing.T) {
 	r := startRejoin(t)
 	r.startLoad()
 	r.startWatch()
+
+	// Corrupt the stores of two nodes.
 	victims := r.c.Nodes[1:]
 	var flipped []cluster.BitFlip
 	for _, n := range victims {
@@ -37,10 +39,13 @@ func TestCorruptMajorityWaitsForRepair(t *testing.T) {
 		flipped = append(flipped, n.Flip(random, "*.sst"))
 		n.Start()
 	}
+
 	for _, r.victim = range victims {
 		r.waitLogMatch("quarantined corrupt store")
 		r.waitLogMatch("waiting to join the cluster")
 	}
+
+	// Repair the quarantined stores, which must still contain every acknowledged record.
 	for i, n := range victims {
 		n.Kill()
 		quarantined := n.QuarantinedStores()
@@ -52,6 +57,7 @@ func TestCorruptMajorityWaitsForRepair(t *testing.T) {
 	for _, n := range victims {
 		n.Start()
 	}
+
 	r.stopAndVerify()
 }
 
@@ -70,6 +76,8 @@ func TestScrubDetectsColdCorruption(t *testing.T) {
 	c.WaitReady()
 	c.CreateTopic(rejoinTopic, 3, 3)
 	r := &rejoinFixture{t: t, c: c, rec: history.NewRecorder(), victim: c.Node(3)}
+
+	// Corrupt a record that no client reads.
 	r.prefill(300)
 	r.flushWAL(rejoinTopic)
 	t.Logf("flipped %s", r.victim.FlipAt("filling-300 "))
@@ -77,12 +85,19 @@ func TestScrubDetectsColdCorruption(t *testing.T) {
 	r.waitRepaired()
 	r.waitStorageVerified()
 	c.WaitInSync(rejoinTopic)
-	m, err := r.victim.Metrics(polltest.Context(t))
-	if err != nil || m.Value("troupe_scrub_corruptions_total") < 1 || m.Value("troupe_scrub_bytes_total") < 300_000 {
-		t.Errorf("unexpected scrub metrics: %v corrupt replicas, %v bytes read, error %v",
-			m.Value("troupe_scrub_corruptions_total"), m.Value("troupe_scrub_bytes_total"), err)
+
+	metrics, err := r.victim.Metrics(polltest.Context(t))
+	if err != nil {
+		t.Fatalf("read the metrics: %v", err)
+	}
+	if got := metrics.Value("troupe_scrub_corruptions_total"); got < 1 {
+		t.Errorf("troupe_scrub_corruptions_total = %v, want at least 1", got)
+	}
+	if got := metrics.Value("troupe_scrub_bytes_total"); got < 300_000 {
+		t.Errorf("troupe_scrub_bytes_total = %v, want at least 300000", got)
 	}
 
+	// Corrupt an SSTable of the running node.
 	r.victim.Stop() // Shutdown flushes an SSTable.
 	r.victim.Restart()
 	c.WaitReady()
@@ -90,8 +105,10 @@ func TestScrubDetectsColdCorruption(t *testing.T) {
 	r.victim.ExpectCrash()
 	t.Logf("flipped %s", r.victim.Flip(rand.New(rand.NewPCG(1, 1)), "*.sst"))
 	if code, out := r.victim.WaitExit(polltest.HangTimeout); code == 0 {
-		t.Fatalf("exit code 0\n%s", out)
+		t.Fatalf("the node with a corrupt SSTable exited with code 0, want a failure:\n%s", out)
 	}
+
+	// The restart quarantines the store and rebuilds its replicas.
 	r.victim.Restart()
 	r.waitLogMatch("quarantined corrupt store")
 	r.waitRepaired()
@@ -100,15 +117,17 @@ func TestScrubDetectsColdCorruption(t *testing.T) {
 	polltest.Eventually(t, "metrics report the quarantined store", func(ctx context.Context) error {
 		m, err := r.victim.Metrics(ctx)
 		if err == nil && m.Value("troupe_storage_quarantined_stores") != 1 {
-			err = fmt.Errorf("%v stores", m.Value("troupe_storage_quarantined_stores"))
+			err = fmt.Errorf("got %v quarantined stores, want 1", m.Value("troupe_storage_quarantined_stores"))
 		}
 		return err
 	})
 }
 
-// A partition's only replica cannot be rebuilt, so it is not quarantined and restoring its files repairs it.
+// A partition's only replica cannot be rebuilt, so it is not quarantined and restoring its files
+// repairs it.
 func TestOnlyReplicaRecoversAfterFilesAreRestored(t *testing.T) {
 	t.Parallel()
+
 	c := startCluster(t, 1)
 	skipUnlessTroupe(t, c)
 	c.CreateTopic(rejoinTopic, 3, 1)
@@ -120,6 +139,8 @@ func TestOnlyReplicaRecoversAfterFilesAreRestored(t *testing.T) {
 	if n.LogMatches(regexp.MustCompile("hole punching is unavailable")) {
 		t.Skip("the file system does not support extents")
 	}
+
+	// Without its extent files, the node reports corruption and the remedy.
 	if err := os.Rename(extents, extents+".moved"); err != nil {
 		t.Fatal(err)
 	}
@@ -131,6 +152,8 @@ func TestOnlyReplicaRecoversAfterFilesAreRestored(t *testing.T) {
 		}
 		return nil
 	})
+
+	// With the files restored, a restart recovers the replicas.
 	if err := os.Rename(extents+".moved", extents); err != nil {
 		t.Fatal(err)
 	}

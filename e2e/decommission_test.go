@@ -46,9 +46,11 @@ func (w *workload) finish(t *testing.T) {
 	w.producers.StopClean(polltest.HangTimeout)
 	w.group.WaitAll(w.rec, polltest.HangTimeout)
 	w.group.Stop()
+
 	for _, err := range w.group.Errs() {
 		t.Errorf("consumer error: %v", err)
 	}
+
 	w.unwatch()
 	gap, _ := w.rec.History().LongestAckGap()
 	t.Logf("longest time without an acknowledgement %s", gap)
@@ -77,57 +79,86 @@ func TestDecommissionDeadNode(t *testing.T) {
 	})
 	seen, _ := watchDecommission(t, c.Node(1), 4)
 	t.Logf("observed partition counts while node 4 drained: %v", seen)
+
 	waitBalanced(t, c.Node(1), 1, 2, 3)
 	waitHealthy(t, c.Node(1))
 	for _, n := range clusterHealth(t, c.Node(1)).Nodes {
-		if n.Replicas < 6 || !n.MetadataVoter {
-			t.Errorf("after removing node 4: got %+v, want a metadata voter with at least 6 replicas", n)
+		if n.Replicas < 6 {
+			t.Errorf("after removing node 4: node %d has %d replicas, want at least 6", n.ID, n.Replicas)
+		}
+		if !n.MetadataVoter {
+			t.Errorf("after removing node 4: node %d is not a metadata voter: %+v", n.ID, n)
 		}
 	}
 
 	dead.Start()
-	if code, out := dead.WaitExit(polltest.HangTimeout); code != 1 || !strings.Contains(out, "under its old identity") {
-		t.Errorf("removed node 4 exited with code %d, want 1 and an identity error:\n%s", code, out)
+	code, out := dead.WaitExit(polltest.HangTimeout)
+	if code != 1 {
+		t.Errorf("removed node 4 exited with code %d, want 1:\n%s", code, out)
 	}
+	if want := "under its old identity"; !strings.Contains(out, want) {
+		t.Errorf("want %q in the output of removed node 4:\n%s", want, out)
+	}
+
 	w.finish(t)
 }
 
 // Cancelling a partial decommission restores the node's share of replicas and leaders.
 func TestDecommissionCancelled(t *testing.T) {
 	longtest.Require(t)
+
 	c := startCluster(t, 4)
 	skipUnlessTroupe(t, c)
 	w := startWorkload(t, c, "kept")
 	c.CreateTopic("many", 42, 3) // Exceed the concurrent move limit so that a partial state is observable.
 	waitBalanced(t, c.Node(1), 1, 2, 3, 4)
-	if out, code := runAdminCommand(t, c.Node(1), "cluster", "decommission", "2", "--cancel"); code != 1 ||
-		!strings.Contains(out, "is not being decommissioned") {
+
+	// There is nothing to cancel yet.
+	out, code := runAdminCommand(t, c.Node(1), "cluster", "decommission", "2", "--cancel")
+	if code != 1 {
 		t.Errorf("cancel without a decommission: got exit code %d, want 1: %s", code, out)
 	}
+	if want := "is not being decommissioned"; !strings.Contains(out, want) {
+		t.Errorf("cancel without a decommission: got output %q, want %q", out, want)
+	}
 
+	// Cancel after some replicas have left node 2.
 	before := c.Node(2).Pid()
 	if out, code := runAdminCommand(t, c.Node(1), "cluster", "decommission", "2", "--yes"); code != 0 {
-		t.Fatalf("decommission: %s", out)
+		t.Fatalf("decommission exited with code %d, want 0: %s", code, out)
 	}
 	remaining, initial := waitPartlyDrained(t, c.Node(1), 2)
 	if out, code := runAdminCommand(t, c.Node(1), "cluster", "decommission", "2", "--cancel"); code != 0 {
-		t.Fatalf("cancel: %s", out)
+		t.Fatalf("cancel exited with code %d, want 0: %s", code, out)
 	}
 	t.Logf("cancelled when node 2 had %d of %d partitions left", remaining, initial)
+
+	// Node 2 regains its share without a restart.
 	waitBalanced(t, c.Node(1), 1, 2, 3, 4)
 	polltest.Eventually(t, "node 2 leads again", func(ctx context.Context) error {
 		h, err := c.Node(1).Health(ctx)
 		if err != nil {
 			return err
 		}
+
+		const minLeaders = 48/4 - 1 // 48 partitions on 4 nodes
 		at := slices.IndexFunc(h.Nodes, func(n adminapi.NodeHealth) bool { return n.ID == 2 })
-		if at < 0 || h.Nodes[at].State != "active" || h.Nodes[at].Leaders < 48/4-1 {
-			return fmt.Errorf("%+v", h.Nodes)
+		switch {
+		case at < 0:
+			return fmt.Errorf("node 2 is not listed in %+v", h.Nodes)
+		case h.Nodes[at].State != "active":
+			return fmt.Errorf("node 2 is %s, want active", h.Nodes[at].State)
+		case h.Nodes[at].Leaders < minLeaders:
+			return fmt.Errorf("node 2 leads %d partitions, want at least %d", h.Nodes[at].Leaders, minLeaders)
 		}
 		return nil
 	})
-	if c.Node(2).Pid() != before || !c.Node(2).Running() {
-		t.Error("node 2 was restarted")
+
+	if got := c.Node(2).Pid(); got != before {
+		t.Errorf("node 2 was restarted: got process %d, want %d", got, before)
+	}
+	if !c.Node(2).Running() {
+		t.Error("node 2 exited, want it to be running")
 	}
 	w.finish(t)
 }
@@ -146,12 +177,14 @@ func waitPartlyDrained(t *testing.T, observer *cluster.Node, id int32) (remainin
 			if err := json.Unmarshal(body, &s); err != nil {
 				return err
 			}
+
 			at := slices.IndexFunc(s.Nodes, func(n adminapi.NodeLoad) bool { return n.ID == id })
 			if at < 0 {
 				t.Fatalf("node %d was already removed: %+v", id, s.Nodes)
 			}
 			if d := s.Nodes[at].Drain; d != nil {
-				initial, remaining = max(initial, d.RemainingPartitions), d.RemainingPartitions
+				initial = max(initial, d.RemainingPartitions)
+				remaining = d.RemainingPartitions
 			}
 			if initial == 0 || remaining > initial*3/4 {
 				return fmt.Errorf("%d of %d partitions remain", remaining, initial)

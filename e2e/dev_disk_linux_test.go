@@ -21,9 +21,11 @@ func TestLocalClusterOnNearlyFullDisk(t *testing.T) {
 		t.Fatal(err)
 	}
 	s := startDevCluster(t, "--nodes", "1", "--topic", "orders:1", "--data", disk.Dir)
+
 	s.post("/disk?node=1&full=true", 204)
 	s.post("/disk?node=1&full=false", 204)
+
 	if _, err := s.produceOne(polltest.HangTimeout); err != nil {
-		t.Error(err)
+		t.Errorf("produce after the disk-full fault ended: %v", err)
 	}
 }

@@ -45,12 +45,14 @@ func startDevCluster(t *testing.T, args ...string) *devCluster {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	command := exec.Command(bin,
 		append([]string{"dev", "--ports", "auto", "--print", "json", "--until-stdin-closes"}, args...)...)
 	command.Dir = t.TempDir()
 	command.Env = append(os.Environ(), "TMPDIR="+command.Dir)
 	var log bytes.Buffer
 	command.Stderr = &log
+
 	in, err := command.StdinPipe()
 	if err != nil {
 		t.Fatal(err)
@@ -62,6 +64,7 @@ func startDevCluster(t *testing.T, args ...string) *devCluster {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	s := &devCluster{T: t, dir: command.Dir, stop: sync.OnceFunc(func() {
 		in.Close()
 		if err := command.Wait(); err != nil || t.Failed() {
@@ -88,13 +91,14 @@ func (c *devCluster) post(path string, want int, headers ...string) {
 	for i := 0; i < len(headers); i += 2 {
 		r.Header.Set(headers[i], headers[i+1])
 	}
+
 	resp, err := http.DefaultClient.Do(r)
 	if err != nil {
 		c.Fatal(err)
 	}
 	defer resp.Body.Close()
 	if body, _ := io.ReadAll(resp.Body); resp.StatusCode != want {
-		c.Errorf("%s: %s %s, want %d", path, resp.Status, body, want)
+		c.Errorf("POST %s: got %s %s, want %d", path, resp.Status, body, want)
 	}
 }
 
@@ -128,38 +132,54 @@ func TestLocalClusterFaultInjection(t *testing.T) {
 	mustProduce := func() {
 		t.Helper()
 		if _, err := s.produceOne(polltest.HangTimeout); err != nil {
-			t.Fatal(err)
+			t.Fatalf("produce: %v", err)
 		}
 	}
+
+	// Both addresses of the fault API require the token.
 	for _, url := range []string{s.Faults, s.Nodes[0].HTTP + "/dev"} {
 		anonymous := &devCluster{T: t, Faults: url}
 		anonymous.post("/disk?node=1&full=true", 401)
 		anonymous.post("/disk?node=1&full=true", 401, "Authorization", "Bearer "+s.Secure.Password)
 	}
 	mustProduce()
+
+	// A slow node delays the acknowledgement.
 	s.post("/slow?node=1&by="+delay.String(), 204)
-	if took, err := s.produceOne(polltest.HangTimeout); err != nil || took < delay {
-		t.Errorf("produce took %s, want at least %s: %v", took, delay, err)
+	took, err := s.produceOne(polltest.HangTimeout)
+	if err != nil {
+		t.Errorf("produce to a slow node: %v", err)
+	}
+	if took < delay {
+		t.Errorf("produce to a slow node took %s, want at least %s", took, delay)
 	}
 	s.post("/slow?node=1&by=0s", 204)
+
 	s.post("/disk?node=1&full=true", 204)
 	if _, err := s.produceOne(2 * time.Second); err == nil {
 		t.Error("produce succeeded on a full disk")
 	}
 	s.post("/disk?node=1&full=false", 204)
 	mustProduce()
+
+	// The client retries after a dropped response.
 	s.post("/drop?node=all&api=Produce&next=1&what=response", 204)
 	mustProduce()
+
 	s.post("/pause?node=1", 204)
 	if _, err := s.produceOne(time.Second); err == nil {
 		t.Error("produce succeeded on a paused node")
 	}
 	s.post("/resume?node=1", 204)
 	mustProduce()
+
+	// A killed node accepts no fault until it restarts.
 	s.post("/kill?node=1", 204)
 	s.post("/slow?node=1&by=1s", 409)
 	s.post("/restart?node=1", 204)
 	mustProduce()
+
+	// Invalid and cross-site requests are rejected.
 	for path, want := range map[string]int{
 		"/kill": 400, "/kill?node=2": 400, "/drop?node=1&api=x": 409, "/other?node=1": 404,
 	} {
@@ -168,20 +188,24 @@ func TestLocalClusterFaultInjection(t *testing.T) {
 	s.post("/kill?node=1", 403, "Origin", "https://evil.example")
 	s.post("/kill?node=1", 403, "Sec-Fetch-Site", "cross-site")
 
+	// The cluster follows the command line.
 	all, err := kadm.NewClient(s.client()).ApiVersions(polltest.Context(t))
-	if broker := all[1]; err != nil || broker.VersionGuess() != "v3.9" {
-		t.Errorf("got Kafka version %s, want v3.9: %v", broker.VersionGuess(), err)
+	if err != nil {
+		t.Fatalf("request the API versions: %v", err)
 	}
-	if s.Secure.Protocol != "SASL_SSL" || s.Secure.Bootstrap != s.Brokers[0] {
-		t.Errorf("%+v", s.Secure)
-	}
+	broker := all[1]
+	checkEqual(t, "Kafka version", broker.VersionGuess(), "v3.9")
+	checkEqual(t, "security protocol", s.Secure.Protocol, "SASL_SSL")
+	checkEqual(t, "secure bootstrap address", s.Secure.Bootstrap, s.Brokers[0])
 }
 
 // A cluster that would reject all writes fails to start instead of reporting readiness.
 func TestDevFailsBelowDiskReserve(t *testing.T) {
 	t.Parallel()
+
 	p := startProcess(t, t.TempDir(), "dev", "--nodes", "1", "--sasl", "--ports", "auto",
 		"--set", "disk.free.min.bytes=1000000000000000000")
+
 	p.waitExit(1)
 	p.waitOutput("node 1 rejects writes")
 	p.waitOutput("--set disk.free.min.bytes=")

@@ -24,6 +24,7 @@ func (c *devCluster) reachableNodes(ctx context.Context, node int) (ids []int32,
 		return nil, err
 	}
 	defer client.Close()
+
 	resp, err := kmsg.NewPtrDescribeClusterRequest().RequestWith(ctx, client.SeedBrokers()[0])
 	if err != nil {
 		return nil, err
@@ -42,7 +43,7 @@ func (c *devCluster) waitReachable(node int, want ...int32) {
 		func(ctx context.Context) error {
 			got, err := c.reachableNodes(ctx, node)
 			if err == nil && !slices.Equal(got, want) {
-				err = fmt.Errorf("reachable nodes: %v", got)
+				err = fmt.Errorf("got reachable nodes %v, want %v", got, want)
 			}
 			return err
 		})
@@ -64,12 +65,17 @@ func (c *devCluster) waitMetricLines(node int, lines ...string) {
 			}
 			defer resp.Body.Close()
 			text, err := io.ReadAll(resp.Body)
-			text = regexp.MustCompile(`(cluster|node)_id="[^"]*",`).ReplaceAll(text, nil)
-			if i := slices.IndexFunc(lines,
-				func(l string) bool { return !strings.Contains(string(text), l+"\n") }); err == nil && i >= 0 {
-				err = fmt.Errorf("missing metric line %s", lines[i])
+			if err != nil {
+				return err
 			}
-			return err
+
+			text = regexp.MustCompile(`(cluster|node)_id="[^"]*",`).ReplaceAll(text, nil)
+			for _, line := range lines {
+				if !strings.Contains(string(text), line+"\n") {
+					return fmt.Errorf("missing metric line %s", line)
+				}
+			}
+			return nil
 		})
 }
 
@@ -79,35 +85,40 @@ func TestLocalClusterNetworkPartitions(t *testing.T) {
 	t.Parallel()
 
 	s := startDevCluster(t, "--nodes", "3", "--topic", "orders:1")
-	mustProduce := func() {
-		t.Helper()
-		if _, err := s.produceOne(polltest.HangTimeout); err != nil {
-			t.Fatal(err)
-		}
-	}
+
+	// A partition separates only the two nodes.
 	s.post("/partition?node=1&from=2", 204)
 	s.waitReachable(1, 1, 3)
 	s.waitReachable(2, 2, 3)
 	s.waitReachable(3, 1, 2, 3)
+
+	// Isolated nodes have no quorum.
 	s.post("/isolate?node=all", 204)
 	// An idempotent producer would take 30 seconds to fail.
 	shortTimeoutClient := s.client(kgo.DisableIdempotentWrite(), kgo.ProduceRequestTimeout(time.Second),
 		kgo.RecordDeliveryTimeout(2*time.Second))
-	if shortTimeoutClient.ProduceSync(t.Context(), &kgo.Record{Topic: "orders"}).FirstErr() == nil {
+	err := shortTimeoutClient.ProduceSync(t.Context(), &kgo.Record{Topic: "orders"}).FirstErr()
+	if err == nil {
 		t.Error("record acknowledged while all nodes are isolated")
 	}
+
 	s.post("/pause?node=2", 204) // The heal takes effect when the node resumes.
 	s.post("/heal?node=2", 204)
 	s.post("/resume?node=2", 204)
 	s.waitReachable(2, 1, 2, 3)
 	s.waitReachable(1, 1, 2)
+
 	s.post("/kill?node=1", 204) // The partition persists across the restart.
 	s.post("/restart?node=1", 204)
 	// Metrics do not require readiness.
 	s.waitMetricLines(1, `troupe_peer_up{peer="2"} 1`, `troupe_peer_up{peer="3"} 0`)
+
 	s.post("/heal?node=all", 204)
 	s.waitReachable(1, 1, 2, 3)
-	mustProduce()
+	if _, err := s.produceOne(polltest.HangTimeout); err != nil {
+		t.Fatalf("produce after healing all partitions: %v", err)
+	}
+
 	for _, invalid := range []string{"/partition?node=1", "/partition?node=1&from=1", "/partition?node=1&from=4"} {
 		s.post(invalid, 409)
 	}

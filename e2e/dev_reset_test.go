@@ -33,12 +33,16 @@ func TestDevResetAndLeaderSelection(t *testing.T) {
 
 	s := startDevCluster(t, "--topic", "orders:1")
 	s.post("/drop?node=all&api=Metadata&next=100000", 204) // The fault API's requests are exempt.
+
+	// Transfer the leadership to the next node.
 	target := s.leader()%3 + 1
 	s.post(fmt.Sprintf("/leader?topic=orders&partition=0&node=%d", target), 204)
 	checkEqual(t, "leader after the transfer", s.leader(), target)
 	for _, invalid := range []string{"partition=1&node=1", "partition=0&node=all", "node=1"} {
 		s.post("/leader?topic=orders&"+invalid, 409)
 	}
+
+	// Accumulate more faults for the reset to remove.
 	s.post(fmt.Sprintf("/pause?node=%d", target), 204)
 	successor := s.leader()
 	if successor == target {
@@ -48,13 +52,14 @@ func TestDevResetAndLeaderSelection(t *testing.T) {
 	s.post("/isolate?node=all", 204)
 
 	s.post("/reset", 204)
+
 	topics, err := kadm.NewClient(s.client()).ListTopics(polltest.Context(t), "orders")
 	if err != nil {
 		t.Fatal(err)
 	}
 	checkEqual(t, "offline replicas after the reset", len(topics["orders"].Partitions[0].OfflineReplicas), 0)
 	if _, err := s.produceOne(polltest.HangTimeout); err != nil {
-		t.Fatal(err)
+		t.Fatalf("produce after the reset: %v", err)
 	}
 }
 
@@ -68,11 +73,13 @@ func TestDevLeaderSelectionDuringMetadataFailover(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	controller := int(metadata.Controller)
 	source := controller%3 + 1
 	target := source%3 + 1
 	s.post(fmt.Sprintf("/leader?topic=orders&partition=0&node=%d", source), 204)
 	s.post(fmt.Sprintf("/pause?node=%d", controller), 204)
+
 	s.post(fmt.Sprintf("/leader?topic=orders&partition=0&node=%d", target), 204)
 	checkEqual(t, "leader after the transfer", s.leader(), target)
 }

@@ -44,6 +44,7 @@ func mountSmallDisk(t *testing.T, n *cluster.Node, ownMiB, fillerMiB int) {
 	if err := syscall.Mount("tmpfs", n.Data(), "tmpfs", 0, options); err != nil {
 		t.Fatalf("mount a file system of %d MiB: %v", ownMiB+fillerMiB, err)
 	}
+
 	n.AddCleanup(func() {
 		if err := syscall.Unmount(n.Data(), syscall.MNT_DETACH); err != nil {
 			t.Errorf("unmount the small file system: %v", err)
@@ -127,6 +128,8 @@ func TestOneDiskFills(t *testing.T) {
 	c.WaitReady()
 	waitBallast(t, n)
 	c.CreateTopic("t", 3, 3)
+
+	// Fill the disk. The node first transfers its leaderships, and then stops replicating.
 	rec := history.NewRecorder()
 	producers := load.Start(t, c, rec, diskFillingLoad(3))
 	waitDisk(t, n, "low", "full")
@@ -138,6 +141,7 @@ func TestOneDiskFills(t *testing.T) {
 		}
 		return nil
 	})
+
 	waitDisk(t, n, "full")
 	producers.Wait(100, polltest.HangTimeout) // The remaining nodes accept writes.
 	if !n.Running() {
@@ -146,12 +150,14 @@ func TestOneDiskFills(t *testing.T) {
 	c.WaitTopic("t", "full node removed from the ISR", func(topic kmsg.MetadataResponseTopic) error {
 		for _, p := range topic.Partitions {
 			if len(p.ISR) != 2 {
-				return fmt.Errorf("partition %d has %v in sync", p.Partition, p.ISR)
+				return fmt.Errorf("partition %d has the ISR %v, want 2 replicas", p.Partition, p.ISR)
 			}
 		}
 		return nil
 	})
 	producers.StopClean(polltest.HangTimeout)
+
+	// The ballast lets the node start on a completely full disk.
 	n.Kill()
 	resizeFiller(t, n, 1<<40) // Use all remaining space.
 	if _, err := os.Stat(ballastPath(n)); err != nil {
@@ -160,6 +166,8 @@ func TestOneDiskFills(t *testing.T) {
 	n.Start()
 	// A status response shows that the node started. It cannot be ready until it catches up.
 	waitDisk(t, n, "full")
+
+	// With free space, the node catches up and leads again.
 	resizeFiller(t, n, 0)
 	waitDisk(t, n, "ok")
 	n.WaitReady()
@@ -176,7 +184,7 @@ func waitLeadersOnAllNodes(t *testing.T, c *cluster.Cluster, topic string) {
 			leads[p.Leader] = true
 		}
 		if len(leads) != 3 {
-			return fmt.Errorf("only %v lead", leads)
+			return fmt.Errorf("got leaders %v, want 3 nodes", leads)
 		}
 		return nil
 	})
@@ -193,11 +201,14 @@ func TestAllDisksFill(t *testing.T) {
 	}
 	c.WaitReady()
 	createTopicWithConfig(t, c, "t", map[string]string{"retention.ms": "-1"})
+
 	rec := history.NewRecorder()
 	producers := load.Start(t, c, rec, diskFillingLoad(1))
 	for _, n := range c.Nodes {
 		waitDisk(t, n, "low", "full")
 	}
+
+	// A client without retries sees the error.
 	once := c.Client(manualPartitioner(), kgo.RecordRetries(0), kgo.DisableIdempotentWrite(),
 		kgo.ProduceRequestTimeout(polltest.HangTimeout))
 	// The first node to run out of space transfers its leaderships, which may still be in progress.
@@ -211,9 +222,13 @@ func TestAllDisksFill(t *testing.T) {
 		}
 		return nil
 	})
-	if !errors.Is(produceErr, kerr.KafkaStorageError) || !kerr.IsRetriable(produceErr) {
-		t.Fatalf("produce without disk space: got %v, want retriable KAFKA_STORAGE_ERROR", produceErr)
+	if !errors.Is(produceErr, kerr.KafkaStorageError) {
+		t.Fatalf("produce without disk space: got %v, want KAFKA_STORAGE_ERROR", produceErr)
 	}
+	if !kerr.IsRetriable(produceErr) {
+		t.Fatalf("produce without disk space: got %v, want a retriable error", produceErr)
+	}
+
 	// Writes that were accepted before the disks filled may still commit.
 	polltest.Eventually(t, "the log stops growing", func(context.Context) error {
 		before := c.EndOffset("t", 0)
@@ -226,12 +241,15 @@ func TestAllDisksFill(t *testing.T) {
 		}
 		return nil
 	})
+
+	// Retention frees space, and the waiting producers continue.
 	completed := producers.Completed()
 	alterTopicConfig(t, c, "t", map[string]string{"retention.bytes": strconv.Itoa(16 * mib)})
 	for _, n := range c.Nodes {
 		waitDisk(t, n, "ok")
 	}
 	producers.Wait(100, polltest.HangTimeout)
+
 	if errs := producers.Stop(polltest.HangTimeout); len(errs) > 0 {
 		t.Fatalf("%d writes failed despite retries; first error: %v", len(errs), errs[0])
 	}
@@ -246,7 +264,8 @@ func checkTrimmed(t *testing.T, c *cluster.Cluster, rec *history.Recorder) {
 	t.Helper()
 	seen := map[int64]string{}
 	got := readLog(t, c, "t")
-	// the log may have been trimmed while it was read
+
+	// The log may have been trimmed while it was read.
 	start, err := logStartOffset(polltest.Context(t), c, "t")
 	if err != nil {
 		t.Fatal(err)
@@ -254,6 +273,7 @@ func checkTrimmed(t *testing.T, c *cluster.Cluster, rec *history.Recorder) {
 	for _, r := range got {
 		seen[r.Offset] = strings.TrimRight(string(r.Value), " ")
 	}
+
 	acknowledged := 0
 	for _, s := range rec.History().Sends {
 		if s.Outcome != history.Acked || s.Offset < start {
@@ -264,8 +284,11 @@ func checkTrimmed(t *testing.T, c *cluster.Cluster, rec *history.Recorder) {
 			t.Fatalf("%s was acknowledged at offset %d, but the log contains %.20q", s.Value, s.Offset, seen[s.Offset])
 		}
 	}
-	if acknowledged == 0 || start == 0 {
-		t.Fatalf("invalid test setup: log start offset is %d with %d acknowledged records retained; "+
-			"both must be positive", start, acknowledged)
+
+	if start == 0 {
+		t.Fatal("invalid test setup: the log start offset is 0, want a trimmed log")
+	}
+	if acknowledged == 0 {
+		t.Fatalf("invalid test setup: no acknowledged record is at or after the log start offset %d", start)
 	}
 }

@@ -20,9 +20,12 @@ func TestDiskRollbackDetectedAfterFullClusterCrash(t *testing.T) {
 	r.startLoad()
 	r.startWatch()
 	restore := r.victim.Snapshot()
+
 	// Allow time for peers to persist the victim's progress. The load is at most 1,500 records per
 	// second.
 	r.load.Wait(6000, polltest.HangTimeout)
+
+	// Crash all nodes, and start the victim's peers first.
 	for _, n := range r.c.Nodes {
 		n.Kill()
 	}
@@ -33,20 +36,23 @@ func TestDiskRollbackDetectedAfterFullClusterCrash(t *testing.T) {
 	for _, n := range r.c.Nodes[:2] {
 		n.WaitReady()
 	}
+
 	r.victim.Restart()
 	r.waitLogMatch("data directory was rolled back")
 	r.waitRepaired()
 	r.stopAndVerify()
 }
 
-// The two older backups form a quorum and overwrite metadata that the newest backup has applied. That
-// node must replace its metadata without exiting.
+// The two older backups form a quorum and overwrite metadata that the newest backup has applied.
+// That node must replace its metadata without exiting.
 func TestRestoreReplacesDivergedMetadataWithoutExit(t *testing.T) {
 	longtest.Require(t)
 	t.Parallel()
 
 	c := startCluster(t, 3)
 	c.CreateTopic("before", 1, 3)
+
+	// Back up each node. Only the last backup contains the topic "between".
 	var restores []func()
 	for i, n := range c.Nodes {
 		if i == 2 {
@@ -59,6 +65,7 @@ func TestRestoreReplacesDivergedMetadataWithoutExit(t *testing.T) {
 		n.Start()
 		c.WaitReady()
 	}
+
 	for i, n := range c.Nodes {
 		n.Kill()
 		restores[i]()
@@ -66,6 +73,8 @@ func TestRestoreReplacesDivergedMetadataWithoutExit(t *testing.T) {
 			t.Fatalf("mark node %d as restored: %v\n%s", n.ID, err, out)
 		}
 	}
+
+	// The older backups form a quorum before the newest one starts.
 	c.Nodes[0].Start()
 	c.Nodes[1].Start()
 	c.WaitReady()
@@ -76,6 +85,7 @@ func TestRestoreReplacesDivergedMetadataWithoutExit(t *testing.T) {
 		}
 		return nil
 	})
+
 	c.Nodes[2].WaitReady()
 	c.CreateTopic("after", 3, 3)
 	c.WaitInSync("before")

@@ -20,16 +20,19 @@ import (
 // Bootstrap tolerates any start order, delays and a restart.
 func TestNodesFormOneClusterInAnyOrder(t *testing.T) {
 	t.Parallel()
+
 	for _, order := range [][3]int32{{3, 1, 2}, {2, 3, 1}} {
 		t.Run(fmt.Sprint(order), func(t *testing.T) {
 			c := newCluster(t, 3)
 			first := c.Node(order[0])
 			first.Start()
 			requireNeverReady(t, first)
+
 			c.Node(order[1]).Start()
 			first.Kill() // Crash during peer discovery.
 			first.Start()
 			c.Node(order[2]).Start()
+
 			c.WaitReady()
 			requireSingleCluster(t, c)
 			c.CreateTopic("formed", 3, 3)
@@ -64,15 +67,19 @@ func requireSingleCluster(t *testing.T, c *cluster.Cluster) {
 			if err != nil {
 				return err
 			}
-			if resp.ClusterID == nil || len(resp.Brokers) != len(c.Nodes) {
-				return fmt.Errorf("node %d reports %d brokers", n.ID, len(resp.Brokers))
+			if len(resp.Brokers) != len(c.Nodes) {
+				return fmt.Errorf("node %d reports %d brokers, want %d", n.ID, len(resp.Brokers), len(c.Nodes))
 			}
+			if resp.ClusterID == nil {
+				return fmt.Errorf("node %d reports no cluster ID", n.ID)
+			}
+
 			if first == "" {
 				first = *resp.ClusterID
 			}
 			if *resp.ClusterID != first {
 				return fmt.Errorf("node %d reports cluster ID %s, but node %d reports %s",
-					c.Nodes[0].ID, first, n.ID, *resp.ClusterID)
+					n.ID, *resp.ClusterID, c.Nodes[0].ID, first)
 			}
 		}
 		return nil
@@ -87,17 +94,22 @@ func TestBootstrapRejectsDifferentPeerList(t *testing.T) {
 	skipUnlessTroupe(t, c)
 	clusterPeers := fmt.Sprintf("1@127.0.0.1:%d,2@127.0.0.1:%d,3@127.0.0.1:%d", c.Node(1).Ports.Control,
 		c.Node(2).Ports.Control, c.Node(3).Ports.Control)
+
 	fourth := c.Add()
 	fourth.Peers(c.Nodes...)
 	fourth.Start()
+
 	code, output := fourth.WaitExit(polltest.HangTimeout)
 	if code != 1 {
-		t.Errorf("exit code %d, want 1", code)
+		t.Errorf("the fourth node exited with code %d, want 1", code)
 	}
+
 	fourthPeers := fmt.Sprintf("%s,4@127.0.0.1:%d", clusterPeers, fourth.Ports.Control)
 	last := output[strings.LastIndex(strings.TrimRight(output, "\n"), "\n")+1:]
-	if !strings.Contains(last, "["+clusterPeers+"]") || !strings.Contains(last, "["+fourthPeers+"]") {
-		t.Errorf("want both peer lists in the error:\n%s\n%s\ngot:\n%s", clusterPeers, fourthPeers, last)
+	for _, peers := range []string{clusterPeers, fourthPeers} {
+		if !strings.Contains(last, "["+peers+"]") {
+			t.Errorf("got the error %q, want it to contain the peer list [%s]", last, peers)
+		}
 	}
 
 	polltest.Eventually(t, "the cluster has three brokers", func(ctx context.Context) error {
@@ -108,7 +120,7 @@ func TestBootstrapRejectsDifferentPeerList(t *testing.T) {
 		case len(resp.Brokers) > 3:
 			t.Fatalf("the rejected node is listed: %+v", resp.Brokers)
 		case len(resp.Brokers) < 3: // A stalled node is omitted temporarily.
-			return fmt.Errorf("got %d brokers", len(resp.Brokers))
+			return fmt.Errorf("got %d brokers, want 3", len(resp.Brokers))
 		}
 		return nil
 	})
@@ -117,10 +129,13 @@ func TestBootstrapRejectsDifferentPeerList(t *testing.T) {
 // Every replica stores identical bytes for acknowledged records.
 func TestTenRecordsOnEveryReplica(t *testing.T) {
 	t.Parallel()
+
 	c := startCluster(t, 3)
 	c.CreateTopic("ten", 1, 3)
 	records, values := numberedRecords("ten", 0, "record", 10)
+
 	produce(t, c.Client(manualPartitioner()), records...)
+
 	wantExactly(t, c, "ten", 0, values)
 	c.WaitReplicas("ten", 0, 10)
 }
@@ -135,7 +150,8 @@ func TestLeaderShutdownCrashAndRejoin(t *testing.T) {
 	unwatch := load.Watch(t, c, rec, "one")
 
 	// The short run sends the same records in fewer requests.
-	linger, burst := longtest.Size(backgroundLinger, 0), longtest.Size(50, 1)
+	linger := longtest.Size(backgroundLinger, 0)
+	burst := longtest.Size(50, 1)
 
 	stopped := stopLeader(t, c, linger, polltest.LatencyBound(time.Second))
 	stopped.Restart()
@@ -158,30 +174,35 @@ func TestLeaderShutdownCrashAndRejoin(t *testing.T) {
 func stopLeader(t *testing.T, c *cluster.Cluster, linger, maxGap time.Duration) *cluster.Node {
 	t.Helper()
 	t.Log("1.3: SIGTERM the leader")
+
 	rec := history.NewRecorder()
 	c.CreateTopic("stopped", 1, 3)
 	p := load.Start(t, c, rec, load.Config{Topic: "stopped", Partitions: 1, Linger: linger})
 	group := startStableGroup(t, c, rec, "stopped")
 	p.Wait(100, polltest.HangTimeout)
 	group.Wait(100, polltest.HangTimeout)
+
 	leader := c.Leader("stopped", 0)
 	leader.Stop()
 	p.Wait(200, polltest.HangTimeout)
 	p.StopClean(polltest.HangTimeout)
 	group.WaitAll(rec, polltest.HangTimeout)
 	group.Stop()
+
 	for _, err := range group.Errs() {
 		t.Errorf("consumer error: %v", err)
 	}
 	if next := c.Leader("stopped", 0); next == leader {
-		t.Errorf("node %d still leads", leader.ID)
+		t.Errorf("node %d still leads after its shutdown, want another leader", leader.ID)
 	}
+
 	gap, from := rec.History().LongestAckGap()
 	t.Logf("longest gap %s, from %s", gap, from.Format("15:04:05.000"))
 	if gap > maxGap && c.Flavor() == "troupe" {
 		t.Errorf("acknowledgements paused for %s from %s, want at most %s; log of the stopped node:\n%s",
 			gap, from.Format("15:04:05.000"), maxGap, leader.Tail(20))
 	}
+
 	load.Check(t, c, rec, "stopped")
 	return leader
 }
@@ -195,9 +216,11 @@ func killLeader(t *testing.T, c *cluster.Cluster, rec *history.Recorder, burst i
 		Topic: "one", Partitions: 1, Limit: n, Interval: time.Duration(burst) * 200 * time.Microsecond, Burst: burst,
 	})
 	polltest.Until(t, "a quarter of the records complete", func() bool { return p.Completed() >= n/4 })
+
 	leader := c.Leader("one", 0)
 	leader.Kill()
 	p.StopClean(polltest.HangTimeout)
+
 	if acked := rec.History().Acked(); acked != n {
 		t.Errorf("%d records acknowledged, want %d", acked, n)
 	}
@@ -217,10 +240,12 @@ func checkVotesAndLeads(t *testing.T, c *cluster.Cluster, rec *history.Recorder,
 	if third == leader {
 		third = c.Node(leader.ID%3 + 1)
 	}
+
 	third.Kill()
 	p := load.Start(t, c, rec, load.Config{Topic: "one", Partitions: 1, Limit: 100, Burst: 10})
 	p.StopClean(polltest.HangTimeout)
 	t.Logf("1.5: node %d votes", n.ID)
+
 	if leader == n { // Leadership may move to the preferred replica at any time.
 		third.Restart()
 	} else {
@@ -243,17 +268,20 @@ func checkVotesAndLeads(t *testing.T, c *cluster.Cluster, rec *history.Recorder,
 // restarts.
 func TestProduceNotAcknowledgedWithoutQuorum(t *testing.T) {
 	t.Parallel()
+
 	c := startCluster(t, 3)
 	c.CreateTopic("quorum", 1, 3)
 	rec := history.NewRecorder()
 	p := load.Start(t, c, rec, load.Config{Topic: "quorum", Partitions: 1})
 	p.Wait(100, polltest.HangTimeout)
+
 	leader := c.Leader("quorum", 0)
 	for _, n := range c.Nodes {
 		if n != leader {
 			n.Kill()
 		}
 	}
+
 	// Records sent so far may have reached a follower, so their responses may still arrive. Sends
 	// complete in order, and no later send may complete.
 	sent := p.Sent()

@@ -9,7 +9,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"slices"
 	"testing"
 	"time"
 
@@ -58,6 +57,8 @@ func testErasure(t *testing.T, extents bool, limit time.Duration) {
 		c.WaitReady()
 	}
 	restart(extents)
+
+	// Write private records, and confirm that the search finds them on disk.
 	cl := c.Client(manualPartitioner(), kgo.ProducerBatchCompression(kgo.NoCompression()))
 	for _, topic := range []string{"deleted", "compacted", "trimmed", "expired", "untouched"} {
 		createTopicWithConfig(t, c, topic, nil)
@@ -71,6 +72,8 @@ func testErasure(t *testing.T, extents bool, limit time.Duration) {
 			}
 		}
 	}
+
+	// Add records that must survive, then delete the private ones.
 	trimOffset := c.EndOffset("trimmed", 0)
 	for _, topic := range []string{"compacted", "trimmed"} {
 		survivors[topic] = produceMarked(t, cl, topic, "public-")
@@ -91,12 +94,20 @@ func testErasure(t *testing.T, extents bool, limit time.Duration) {
 	if err := erased(t.Context()); err != nil {
 		t.Errorf("after the restart: %v", err)
 	}
+
 	for topic, want := range survivors {
 		c.WaitInSync(topic)
 		c.WaitReplicas(topic, 0, c.EndOffset(topic, 0))
 		got := readLog(t, c, topic)
-		if !slices.EqualFunc(got, want, func(r *kgo.Record, value string) bool { return string(r.Value) == value }) {
-			t.Errorf("%s: its %d records differ from the %d that were not deleted", topic, len(got), len(want))
+		if len(got) != len(want) {
+			t.Errorf("%s: got %d records, want the %d that were not deleted", topic, len(got), len(want))
+			continue
+		}
+		for i, record := range got {
+			if string(record.Value) != want[i] {
+				t.Errorf("%s: record %d = %.40q (%d bytes), want %.40q (%d bytes)",
+					topic, i, record.Value, len(record.Value), want[i], len(want[i]))
+			}
 		}
 	}
 }
@@ -125,11 +136,17 @@ func deleteMarked(t *testing.T, c *cluster.Cluster, trimOffset int64) {
 	if _, err := c.Admin().DeleteTopic(ctx, "deleted"); err != nil {
 		t.Fatal(err)
 	}
+
 	var offsets kadm.Offsets
 	offsets.AddOffset("trimmed", 0, trimOffset, -1)
-	if trimmed, err := c.Admin().DeleteRecords(ctx, offsets); err != nil || trimmed.Error() != nil {
-		t.Fatalf("delete records: %v", errors.Join(err, trimmed.Error()))
+	trimmed, err := c.Admin().DeleteRecords(ctx, offsets)
+	if err != nil {
+		t.Fatalf("request to delete records: %v", err)
 	}
+	if err := trimmed.Error(); err != nil {
+		t.Fatalf("delete records: %v", err)
+	}
+
 	alterTopicConfig(t, c, "compacted", map[string]string{"cleanup.policy": "compact", "max.compaction.lag.ms": "100"})
 	alterTopicConfig(t, c, "expired", map[string]string{"retention.ms": "1"})
 }

@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -9,6 +10,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 	"github.com/troupe-mq/troupe/e2e/internal/history"
@@ -25,7 +27,7 @@ type fetchByteCounter struct {
 
 // OnBrokerRead implements kgo.HookBrokerRead.
 func (f *fetchByteCounter) OnBrokerRead(n kgo.BrokerMetadata, key int16, bytes int, _, _ time.Duration, _ error) {
-	if key != 1 {
+	if key != kmsg.Fetch.Int16() {
 		return
 	}
 	f.mu.Lock()
@@ -64,6 +66,7 @@ func TestConsumersReadInTheirRack(t *testing.T) {
 	c := startRackCluster(t, 0)
 	c.CreateTopicAt("near", []int32{1, 2, 3})
 	waitPreferred(t, c, "near", 1)
+
 	const n, size = 400, 2000
 	// Disable compression so that byte counts are predictable.
 	uncompressed := []kgo.Opt{kgo.ProducerBatchCompression(kgo.NoCompression())}
@@ -89,15 +92,22 @@ func TestConsumersReadInTheirRack(t *testing.T) {
 		for len(seen) < upto {
 			fetches := consumer.PollFetches(ctx)
 			if err := fetches.Err(); err != nil {
-				t.Fatalf("%v after %d records", err, len(seen))
+				t.Fatalf("fetch after %d records: %v", len(seen), err)
 			}
 			fetches.EachRecord(func(r *kgo.Record) { seen = append(seen, fmt.Sprint(r.Offset)) })
 		}
 	}
+
 	read(n)
-	if near, far := from.bytesFrom(2), from.bytesFrom(1)+from.bytesFrom(3); near < n*size || far > near/4 {
-		t.Errorf("fetched %d bytes from the local rack and %d from remote racks, want mostly local", near, far)
+	near := from.bytesFrom(2)
+	far := from.bytesFrom(1) + from.bytesFrom(3)
+	if near < n*size {
+		t.Errorf("fetched %d bytes from the local rack, want at least %d", near, n*size)
 	}
+	if far > near/4 {
+		t.Errorf("fetched %d bytes from remote racks, want at most a quarter of the %d local bytes", far, near)
+	}
+
 	// The consumer must also receive new records from the follower, without offsets going
 	// backwards.
 	p = load.Start(t, c, rec, load.Config{
@@ -111,12 +121,14 @@ func TestConsumersReadInTheirRack(t *testing.T) {
 	before := from.bytesFrom(2)
 	read(2 * n)
 	p.StopClean(polltest.HangTimeout)
+
 	if more := from.bytesFrom(2) - before; more < n*size {
-		t.Errorf("fetched only %d bytes of new records from the local rack", more)
+		t.Errorf("fetched %d bytes of new records from the local rack, want at least %d", more, n*size)
 	}
+
 	for i, offset := range seen {
 		if offset != fmt.Sprint(i) {
-			t.Fatalf("the %d-th record has offset %s", i, offset)
+			t.Fatalf("got offset %s, want %d", offset, i)
 		}
 	}
 	load.Check(t, c, rec, "near")
@@ -131,12 +143,15 @@ func TestConsumerFallsBackFromDeadFollower(t *testing.T) {
 	c := startRackCluster(t, 0)
 	c.CreateTopicAt("outlived", []int32{1, 2, 3})
 	waitPreferred(t, c, "outlived", 1)
+
 	rec := history.NewRecorder()
 	p := load.Start(t, c, rec, load.Config{Topic: "outlived", Partitions: 1, Interval: 3 * time.Millisecond})
+
 	var from fetchByteCounter
 	consumer := c.Client(kgo.SeedBrokers(c.Node(1).Addr()), kgo.ConsumeTopics("outlived"),
 		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.Rack("b"),
 		kgo.RecheckPreferredReplicaInterval(2*time.Second), kgo.WithHooks(&from))
+
 	ctx := polltest.Context(t)
 	next := int64(0)
 	pollUntil := func(done func() bool) {
@@ -149,16 +164,20 @@ func TestConsumerFallsBackFromDeadFollower(t *testing.T) {
 			}
 			fetches.EachRecord(func(r *kgo.Record) {
 				if r.Offset != next {
-					t.Fatalf("offset %d comes after %d", r.Offset, next-1)
+					t.Fatalf("got offset %d, want %d", r.Offset, next)
 				}
 				next++
 			})
 		}
 	}
+
 	pollUntil(func() bool { return next >= 100 && from.bytesFrom(2) > 100 })
+
+	// The consumer now reads from node 2, and must continue without it.
 	c.Node(2).Kill()
 	killed := next
 	pollUntil(func() bool { return next >= killed+300 })
+
 	p.StopClean(polltest.HangTimeout)
 	c.Node(2).Restart()
 	load.Check(t, c, rec, "outlived")
@@ -176,18 +195,27 @@ func TestFollowersServeCommittedRecords(t *testing.T) {
 	records, want := numberedRecords("followed", 0, "record", 10)
 	produce(t, c.Client(manualPartitioner()), records...)
 	c.WaitReplicas("followed", 0, 10)
+
 	for _, n := range c.Nodes {
 		polltest.Eventually(t, fmt.Sprintf("node %d serves", n.ID), func(ctx context.Context) error {
 			p, err := n.Fetch(ctx, "followed", 0, 0)
-			if err == nil && (p.HighWatermark != 10 || len(p.RecordBatches) == 0 || p.PreferredReadReplica != -1) {
-				return fmt.Errorf("high watermark %d, %d bytes, preferred %d",
-					p.HighWatermark, len(p.RecordBatches), p.PreferredReadReplica)
+			switch {
+			case err != nil:
+				return err
+			case p.HighWatermark != 10:
+				return fmt.Errorf("got high watermark %d, want 10", p.HighWatermark)
+			case len(p.RecordBatches) == 0:
+				return errors.New("got no record batches, want the committed records")
+			case p.PreferredReadReplica != -1:
+				return fmt.Errorf("got preferred read replica %d, want -1", p.PreferredReadReplica)
 			}
-			return err
+			return nil
 		})
+
 		if _, err := n.Fetch(polltest.Context(t), "followed", 0, 11); err == nil {
 			t.Errorf("node %d: fetch at offset 11 succeeded, want an error", n.ID)
 		}
 	}
+
 	wantExactly(t, c, "followed", 0, slices.Clone(want))
 }

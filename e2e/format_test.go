@@ -15,6 +15,7 @@ import (
 // directory. Only troupe dev --fresh deletes it.
 func TestUnsupportedDataDirectoryIsRejectedUnchanged(t *testing.T) {
 	t.Parallel()
+
 	base, data := cluster.FreeRange(t, 10), t.TempDir()
 	node := filepath.Join(data, "node-1")
 	const savedCopy = "node-1.old/store/MANIFEST"
@@ -27,6 +28,7 @@ func TestUnsupportedDataDirectoryIsRejectedUnchanged(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	dev := []string{"dev", "--nodes", "1", "--base-port", fmt.Sprint(base), "--data", data}
 	storagetest.CheckUnchanged(t, data, func() {
 		for _, args := range [][]string{
@@ -43,11 +45,14 @@ func TestUnsupportedDataDirectoryIsRejectedUnchanged(t *testing.T) {
 			}
 		}
 	})
+
+	// --fresh deletes the cluster's own directories, but not the operator's copy.
 	p := startProcess(t, t.TempDir(), append(dev, "--fresh")...)
 	p.waitOutput("deleting " + filepath.Join(data, "bucket"))
 	p.waitOutput("ready in")
 	p.cmd.Process.Signal(os.Interrupt)
 	p.waitExit(0)
+
 	if _, err := os.Stat(filepath.Join(data, savedCopy)); err != nil {
 		t.Errorf("--fresh deleted a copy of a node directory: %v", err)
 	}
