@@ -270,6 +270,11 @@ func TestRoutingBySize(t *testing.T) {
 			if err := s.Write([]storage.Append{{State: states[0], Entries: entries}}); err != nil {
 				t.Fatal(err)
 			}
+
+			// A buffer grows during a slow flush, which would change the write that fills it.
+			if err := s.waitForFlush(); err != nil {
+				t.Fatal(err)
+			}
 		}
 
 		if buffered := !s.active.isEmpty(); buffered != c.buffered {
