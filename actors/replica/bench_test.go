@@ -17,6 +17,7 @@ func BenchmarkProduce(b *testing.B) {
 			n.discardWrites = true
 			request := benchBatch(records)
 			b.SetBytes(int64(len(request)))
+
 			for b.Loop() {
 				n.ref.Append(&AppendRequest{Batches: request, Epoch: -1, Done: func(a AppendResult) {
 					if a.Err != nil {
@@ -39,13 +40,17 @@ func BenchmarkFetch(b *testing.B) {
 		}})
 	}
 	v := n.ref.View()
+
 	for name, offset := range map[string]int64{"tail": v.HighWatermark - 1024, "store": 0} {
 		b.Run(name, func(b *testing.B) {
 			b.SetBytes(1 << 20)
 			for b.Loop() {
 				chunks, err := v.Read(offset, logreader.Limits{MaxBytes: 1 << 20, MinOne: true, Upto: v.HighWatermark})
-				if err != nil || len(chunks) == 0 {
-					b.Fatal(err, len(chunks))
+				if err != nil {
+					b.Fatalf("read at offset %d: %v", offset, err)
+				}
+				if len(chunks) == 0 {
+					b.Fatalf("read at offset %d: got no chunks, want at least one", offset)
 				}
 			}
 		})

@@ -33,6 +33,7 @@ func TestBookmarksSpeedUpSequentialReads(t *testing.T) {
 		n.produce(batch.Record{Key: fmt.Appendf(nil, "k%d", i%7), Value: []byte(strings.Repeat("x", i%50))},
 			batch.Record{Key: fmt.Appendf(nil, "k%d", i%5), Value: fmt.Appendf(nil, "%d", i)})
 	}
+
 	stored := func() *View { // bypass the tail cache
 		v := *n.ref.View()
 		v.DropTail()
@@ -45,15 +46,24 @@ func TestBookmarksSpeedUpSequentialReads(t *testing.T) {
 		v := stored()
 		v.SetCaches(nil, nil) // disable bookmarks
 		uncached := n.readView(v, from)
-		if !slices.EqualFunc(first, second, sameRecord) || !slices.EqualFunc(first, uncached, sameRecord) ||
-			len(first) == 0 {
-			t.Fatalf("reads from offset %d differ: %d records initially, %d with bookmarks, %d without",
-				from, len(first), len(second), len(uncached))
+
+		if len(first) == 0 {
+			t.Fatalf("read from offset %d: got no records, want at least one", from)
+		}
+		if !slices.EqualFunc(first, second, sameRecord) {
+			t.Fatalf("read from offset %d with bookmarks: got %v, want %v", from, second, first)
+		}
+		if !slices.EqualFunc(first, uncached, sameRecord) {
+			t.Fatalf("read from offset %d without bookmarks: got %v, want %v", from, uncached, first)
 		}
 	}
+
 	check(0)
 	check(31)
-	v, store := stored(), &countingStore{Store: n.store}
+
+	// Count the store reads of a sequential consumer.
+	v := stored()
+	store := &countingStore{Store: n.store}
 	counting := v.Source()
 	counting.Store = store
 	v.SetSource(counting)
@@ -61,19 +71,30 @@ func TestBookmarksSpeedUpSequentialReads(t *testing.T) {
 	for round := range 20 {
 		store.reads = 0
 		chunks, err := v.Read(offset, logreader.Limits{MaxBytes: 300, MinOne: true, Upto: v.HighWatermark})
-		if err != nil || len(chunks) == 0 {
-			t.Fatalf("offset %d: %d chunks, %v", offset, len(chunks), err)
+		if err != nil {
+			t.Fatalf("read at offset %d: %v", offset, err)
 		}
+		if len(chunks) == 0 {
+			t.Fatalf("read at offset %d: got no chunks, want at least one", offset)
+		}
+
 		// Expect one read per entry, plus one to locate the first entry.
-		if store.reads < 1 || store.reads > 5 || round > 0 && store.reads > 4 {
-			t.Errorf("sequential read at offset %d used %d store reads, want 1 to 4 (5 initially)", offset, store.reads)
+		maxReads := 4
+		if round == 0 {
+			maxReads = 5
 		}
+		if store.reads < 1 || store.reads > maxReads {
+			t.Errorf("sequential read at offset %d: got %d store reads, want 1 to %d", offset, store.reads, maxReads)
+		}
+
 		for rest := []byte(chunks[len(chunks)-1]); len(rest) > 0; {
 			var b batch.Batch
 			b, rest, _ = batch.Next(rest)
 			offset = b.NextOffset()
 		}
 	}
+
+	// Trimming and compaction move the records that the bookmarks refer to.
 	n.ref.Send(&Trim{Offset: 40, Done: func(int64, *protocol.Error) {}})
 	check(40)
 	n.compactLog(1000)

@@ -7,24 +7,25 @@ func TestCacheLoansStayWithinBudget(t *testing.T) {
 	a := &cacheLoan{budget: budget}
 	b := &cacheLoan{budget: budget}
 
-	for i, step := range []struct {
-		loan            *cacheLoan
-		wanted, granted uint64
+	steps := []struct {
+		name      string
+		loan      *cacheLoan
+		requested uint64
+		want      uint64
 	}{
-		{a, 7, 7},
-		{b, 7, 3},
-		{a, 8, 7},
-		{a, 2, 2},
-		{b, 20, 8},
-		{a, 0, 0},
-		{b, 0, 0},
-	} {
-		if got := step.loan.resize(step.wanted); got != step.granted {
-			t.Errorf("step %d: got %d of %d bytes, want %d", i, got, step.wanted, step.granted)
+		{name: "within the budget", loan: a, requested: 7, want: 7},
+		{name: "only the remainder", loan: b, requested: 7, want: 3},
+		{name: "no growth when exhausted", loan: a, requested: 8, want: 7},
+		{name: "shrink", loan: a, requested: 2, want: 2},
+		{name: "grow into released bytes", loan: b, requested: 20, want: 8},
+		{name: "release the first loan", loan: a, requested: 0, want: 0},
+		{name: "release the second loan", loan: b, requested: 0, want: 0},
+	}
+	for _, step := range steps {
+		if got := step.loan.resize(step.requested); got != step.want {
+			t.Errorf("%s: resize(%d) = %d, want %d", step.name, step.requested, got, step.want)
 		}
 	}
 
-	if lent := budget.lent.Load(); lent != 0 {
-		t.Errorf("%d bytes remain lent", lent)
-	}
+	checkEqual(t, "lent bytes", budget.lent.Load(), 0)
 }

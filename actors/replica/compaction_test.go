@@ -54,11 +54,13 @@ func (n *singleNode) Write(w groupcommit.Write) {
 		w.Done()
 		return
 	}
+
 	if err := n.store.Write([]storage.Append{w.Append}); err != nil {
 		n.t.Fatal(err)
 	}
 	w.Done()
 }
+
 func (n *singleNode) Send(metadata.NodeID, transport.RaftMessage) bool { return true }
 func (*singleNode) RequestChunks(metadata.NodeID, *raft.ChunkRequest)  {}
 
@@ -107,6 +109,7 @@ func (n *singleNode) open() {
 	if err != nil {
 		n.t.Fatal(err)
 	}
+
 	var queue []any
 	n.ref, err = OpenPartition(Options{
 		Now:       func() int64 { return time.Now().UnixMilli() },
@@ -130,6 +133,7 @@ func (n *singleNode) open() {
 	if err != nil {
 		n.t.Fatal(err)
 	}
+
 	n.drainQueue(&queue)
 	for range 100 {
 		if n.ref.View().Role == Leader {
@@ -178,8 +182,12 @@ func (n *singleNode) runMaintenance(policy partition.Policy, now int64) (got Mai
 		EnforceRetention: true,
 		Done:             func(t MaintenanceResult) { got, called = t, true },
 	})
-	if !called || got.Err != nil {
-		n.t.Fatalf("Maintain did not succeed on the leader: %v", got.Err)
+
+	if !called {
+		n.t.Fatal("Maintain did not complete")
+	}
+	if got.Err != nil {
+		n.t.Fatalf("Maintain failed on the leader: %v", got.Err)
 	}
 	return got
 }
@@ -201,6 +209,7 @@ func (n *singleNode) readView(v *View, from int64) (all []batch.Record) {
 			n.t.Fatalf("empty read at offset %d of [%d, %d) would stall a consumer",
 				offset, v.LogStart, v.HighWatermark)
 		}
+
 		for _, chunk := range chunks {
 			for rest := []byte(chunk); len(rest) > 0; {
 				b, after, _ := batch.Next(rest)
@@ -235,6 +244,7 @@ func (n *singleNode) compactLog(now int64) {
 	if !t.CompactionDue {
 		n.t.Fatal("compaction is not due")
 	}
+
 	c := &Compactor{Runtime: actors.Goroutines{}}
 	if _, _, err := c.Compact(n.ref, t); err != nil {
 		n.t.Fatal(err)
@@ -246,15 +256,24 @@ func TestIdleLogRollsAfterSegmentTime(t *testing.T) {
 	n := newSingleNode(t)
 	policy := compactPolicy
 	policy.SegmentBytes, policy.SegmentMS = 1<<30, 1000
-	for _, step := range []struct {
-		now         int64
-		append, due bool
-	}{{50_000, true, false}, {51_000, false, false}, {51_001, true, false}, {52_002, false, true}} {
+
+	steps := []struct {
+		name    string
+		now     int64
+		append  bool
+		wantDue bool
+	}{
+		{name: "first append", now: 50_000, append: true},
+		{name: "idle for exactly segment.ms", now: 51_000},
+		{name: "an append restarts the period", now: 51_001, append: true},
+		{name: "idle for more than segment.ms", now: 52_002, wantDue: true},
+	}
+	for _, step := range steps {
 		if step.append {
 			n.produce(batch.Record{Timestamp: 1, Key: []byte("k"), Value: []byte("v")})
 		}
-		if got := n.runMaintenance(policy, step.now).CompactionDue; got != step.due {
-			t.Fatalf("at %d ms: due = %t, want %t", step.now, got, step.due)
+		if got := n.runMaintenance(policy, step.now).CompactionDue; got != step.wantDue {
+			t.Fatalf("%s: CompactionDue = %t, want %t", step.name, got, step.wantDue)
 		}
 	}
 }
@@ -270,6 +289,8 @@ func TestCompactedLogReads(t *testing.T) {
 			Value:     fmt.Append(nil, "value ", i),
 		}
 	}
+
+	// Compaction retains offsets 85 to 94, one per key. Five uncompacted records follow.
 	for i := range 95 {
 		n.produce(value(i))
 	}
@@ -277,32 +298,44 @@ func TestCompactedLogReads(t *testing.T) {
 	for i := 95; i < 100; i++ {
 		n.produce(value(i))
 	}
+
 	check := func(when string) {
 		t.Helper()
 		got := n.read(0)
-		if len(got) != 15 || got[0].Offset != 85 || got[9].Offset != 94 || got[14].Offset != 99 {
-			t.Fatalf("%s: %d records from %d on", when, len(got), got[0].Offset)
-		}
+		requireEqual(t, when+": number of records", len(got), 15)
+		requireEqual(t, when+": first compacted offset", got[0].Offset, 85)
+		requireEqual(t, when+": last compacted offset", got[9].Offset, 94)
+		requireEqual(t, when+": last offset", got[14].Offset, 99)
+
 		for from := int64(0); from < 100; from++ {
-			if got := n.read(from); int64(len(got)) != min(15, 100-from) || got[0].Offset != max(from, 85) {
-				t.Fatalf("%s: unexpected read result: %d records from offset %d, first offset %d", when, len(got), from, got[0].Offset)
-			}
+			wantFirst := max(from, 85)
+			read := fmt.Sprintf("%s: read from offset %d", when, from)
+			records := n.read(from)
+			requireEqual(t, read+": number of records", int64(len(records)), min(15, 100-from))
+			requireEqual(t, read+": first offset", records[0].Offset, wantFirst)
+
+			lookup := fmt.Sprintf("%s: OffsetForTime(%d)", when, 1000+from)
 			at, found, err := n.ref.View().OffsetForTime(1000+from, nil)
-			if err != nil || !found || at.Offset != max(from, 85) {
-				t.Fatalf("%s: lookup of timestamp %d returned %+v (found %v, error %v)", when, 1000+from, at, found, err)
-			}
+			requireEqual(t, lookup+": error", err, nil)
+			requireEqual(t, lookup+": found", found, true)
+			requireEqual(t, lookup+": offset", at.Offset, wantFirst)
 		}
-		if at, found, err := n.ref.View().MaxTimestamp(nil); err != nil || !found || at.Offset != 99 {
-			t.Fatalf("%s: maximum timestamp lookup returned %+v (found %v, error %v)", when, at, found, err)
-		}
+
+		at, found, err := n.ref.View().MaxTimestamp(nil)
+		requireEqual(t, when+": MaxTimestamp: error", err, nil)
+		requireEqual(t, when+": MaxTimestamp: found", found, true)
+		requireEqual(t, when+": MaxTimestamp: offset", at.Offset, 99)
 	}
+
 	check("cleaned")
 	n.restart()
 	check("opened again")
+
+	// A second compaction covers the whole log, so all original entries are reclaimed.
 	n.compactLog(2)
-	if got := n.read(0); len(got) != 10 || got[0].Offset != 90 {
-		t.Fatalf("after second compaction: got %d records from offset %d, want 10 from 90", len(got), got[0].Offset)
-	}
+	got := n.read(0)
+	requireEqual(t, "records after the second compaction", len(got), 10)
+	requireEqual(t, "first offset after the second compaction", got[0].Offset, 90)
 	if first := n.ref.View().Source().First; first < 100 {
 		t.Fatalf("first index = %d, want at least 100", first)
 	}
@@ -312,40 +345,58 @@ func TestCompactedLogReads(t *testing.T) {
 func TestCompactionWithScratchFile(t *testing.T) {
 	const keys = 40
 	n := newSingleNode(t)
+
 	for round := range 3 {
 		for i := range keys {
 			if i%3 >= round {
 				n.produce(batch.Record{Key: fmt.Append(nil, i), Value: fmt.Append(nil, round)})
 			}
 		}
+
 		due := n.runMaintenance(compactPolicy, 1)
+		requireEqual(t, "CompactionDue", due.CompactionDue, true)
 		due.Compaction.Keys = 4
 		hasSpace := false
 		c := &Compactor{
 			Runtime: actors.Goroutines{}, ScratchDir: t.TempDir(),
 			HasScratchSpace: func(int64) bool { return hasSpace },
 		}
+
+		// Without scratch space, compaction fails before it writes anything.
+		_, retained, err := c.Compact(n.ref, due)
 		var spaceErr *InsufficientSpaceError
-		if _, retained, err := c.Compact(n.ref, due); !errors.As(err, &spaceErr) || retained != 0 {
-			t.Fatalf("without scratch space: wrote %d bytes, error %v", retained, err)
+		if !errors.As(err, &spaceErr) {
+			t.Fatalf("without scratch space: got error %v, want an InsufficientSpaceError", err)
 		}
+		requireEqual(t, "bytes retained without scratch space", retained, 0)
+
+		// With space, it succeeds and removes its scratch file.
 		hasSpace = true
-		if _, _, err := c.Compact(n.ref, due); err != nil || !due.CompactionDue {
-			t.Fatalf("due: %v, %v", due.CompactionDue, err)
+		if _, _, err := c.Compact(n.ref, due); err != nil {
+			t.Fatalf("with scratch space: %v", err)
 		}
-		if files, err := os.ReadDir(c.ScratchDir); err != nil || len(files) > 0 {
-			t.Fatalf("scratch directory contains %v, error %v", files, err)
+		files, err := os.ReadDir(c.ScratchDir)
+		if err != nil {
+			t.Fatal(err)
 		}
+		if len(files) > 0 {
+			t.Fatalf("scratch directory contains %v, want no files", files)
+		}
+
+		// Each key remains once, with the value of the last round that wrote it.
 		seen := map[string]bool{}
 		for _, r := range n.read(0) {
 			i, _ := strconv.Atoi(string(r.Key))
-			if want := min(i%3, round); seen[string(r.Key)] || string(r.Value) != strconv.Itoa(want) {
-				t.Fatalf("round %d: key %d has the value %s, want %d alone", round, i, r.Value, want)
+			if seen[string(r.Key)] {
+				t.Fatalf("round %d: key %d occurs again at offset %d, want it once", round, i, r.Offset)
+			}
+			if want := min(i%3, round); string(r.Value) != strconv.Itoa(want) {
+				t.Fatalf("round %d: key %d has the value %s, want %d", round, i, r.Value, want)
 			}
 			seen[string(r.Key)] = true
 		}
 		if len(seen) != keys {
-			t.Fatalf("round %d: got %d keys, want 40", round, len(seen))
+			t.Fatalf("round %d: got %d keys, want %d", round, len(seen), keys)
 		}
 	}
 }
@@ -372,6 +423,7 @@ func TestCompactionAbortsOnLeadershipLoss(t *testing.T) {
 	}
 	due := n.runMaintenance(compactPolicy, 1)
 	due.Compaction.Keys = 4
+
 	depose := func() {
 		n.send(&Step{
 			From: 2,
@@ -386,12 +438,19 @@ func TestCompactionAbortsOnLeadershipLoss(t *testing.T) {
 			t.Fatal("replica is still the leader")
 		}
 	}
+
 	c := &Compactor{Runtime: hookRuntime{onWait: depose}, Limiter: ratelimit.New(1000)}
 	c.Limiter.Reserve(c.Runtime.Now(), 1<<20) // the first read must wait
-	if read, retained, err := c.Compact(n.ref, due); !errors.Is(err, ErrCompactionAborted) || read > 2000 ||
-		retained != 0 {
-		t.Errorf("got %d bytes read, %d retained, error %v; want an early abort", read, retained, err)
+
+	read, retained, err := c.Compact(n.ref, due)
+
+	if !errors.Is(err, ErrCompactionAborted) {
+		t.Errorf("got error %v, want %v", err, ErrCompactionAborted)
 	}
+	if read > 2000 {
+		t.Errorf("read %d bytes before the abort, want at most 2000", read)
+	}
+	checkEqual(t, "bytes retained", retained, 0)
 }
 
 // The required space decreases as compaction proceeds, and compaction aborts if space runs out.
@@ -401,23 +460,38 @@ func TestCompactionChecksDiskSpace(t *testing.T) {
 		n.produce(batch.Record{Key: fmt.Append(nil, i), Value: make([]byte, compactionEntryBytes/2)})
 	}
 	due := n.runMaintenance(compactPolicy, 1)
+
 	var requested []int64
-	end := 3
+	failingCheck := 3
 	c := &Compactor{Runtime: actors.Goroutines{}, HasSpace: func(left int64, started bool) bool {
 		requested = append(requested, left)
-		return !started || len(requested) < end
+		return !started || len(requested) < failingCheck
 	}}
-	if _, retained, err := c.Compact(n.ref, due); !errors.Is(err, errLowDiskSpace) ||
-		retained > 3*compactionEntryBytes || len(requested) != end {
-		t.Errorf("got %d bytes retained, error %v; want errLowDiskSpace", retained, err)
+
+	// Space runs out at the third check.
+	_, retained, err := c.Compact(n.ref, due)
+	if !errors.Is(err, errLowDiskSpace) {
+		t.Errorf("got error %v, want %v", err, errLowDiskSpace)
 	}
-	requested, end = nil, 1000
+	if retained > 3*compactionEntryBytes {
+		t.Errorf("retained %d bytes before the abort, want at most %d", retained, 3*compactionEntryBytes)
+	}
+	checkEqual(t, "space checks before the abort", len(requested), failingCheck)
+
+	// With enough space, each check requests only the bytes that remain to be written.
+	requested = nil
+	failingCheck = 1000
 	if _, _, err := c.Compact(n.ref, due); err != nil {
 		t.Fatal(err)
 	}
-	if !slices.IsSortedFunc(requested, func(a, b int64) int { return cmp.Compare(b, a) }) ||
-		requested[0] < 5*compactionEntryBytes || requested[len(requested)-1] > compactionEntryBytes {
+	if !slices.IsSortedFunc(requested, func(a, b int64) int { return cmp.Compare(b, a) }) {
 		t.Errorf("space checks = %d, want a decreasing sequence", requested)
+	}
+	if first := requested[0]; first < 5*compactionEntryBytes {
+		t.Errorf("the first check requested %d bytes, want at least %d", first, 5*compactionEntryBytes)
+	}
+	if last := requested[len(requested)-1]; last > compactionEntryBytes {
+		t.Errorf("the last check requested %d bytes, want at most %d", last, compactionEntryBytes)
 	}
 }
 
@@ -428,19 +502,24 @@ func TestStaleViewReadableAfterCompaction(t *testing.T) {
 		// most do not fit into the tail
 		n.produce(batch.Record{Key: fmt.Append(nil, i%5), Value: make([]byte, logreader.TailBytes/20)})
 	}
+
 	old := n.ref.View()
 	n.compactLog(1)
 	first := old.Source().First
 	if _, err := n.store.Entries(singleReplicaID, first, first+1, 0); !errors.Is(err, storage.ErrOutOfRange) {
 		t.Fatalf("reading reclaimed entries: got %v, want ErrOutOfRange", err)
 	}
+
 	chunks, err := old.Read(0, logreader.Limits{MaxBytes: 1 << 20, MinOne: true, Upto: old.HighWatermark})
-	if err != nil || len(chunks) == 0 {
-		t.Fatalf("%d chunks, %v", len(chunks), err)
+	if err != nil {
+		t.Fatalf("read from the stale view: %v", err)
 	}
-	if b, _, ok := batch.Next(chunks[0]); !ok || b.BaseOffset() != 45 {
-		t.Fatalf("first batch offset = %d, want 45", b.BaseOffset())
+	if len(chunks) == 0 {
+		t.Fatal("read from the stale view: got no chunks, want at least one")
 	}
+	b, _, ok := batch.Next(chunks[0])
+	requireEqual(t, "the first chunk has a complete batch", ok, true)
+	checkEqual(t, "offset of the first batch", b.BaseOffset(), 45)
 }
 
 // Offsets deleted by retention are out of range, and compaction entries from an old epoch are
@@ -452,23 +531,26 @@ func TestRetentionTrimsLog(t *testing.T) {
 	}
 	policy := compactPolicy
 	policy.Compact, policy.Delete, policy.RetentionMS = false, true, 5
-	if got := n.runMaintenance(policy, 14); got.NewLogStart != -1 || got.CompactionDue {
-		t.Fatalf("%+v", got)
-	}
-	if got := n.runMaintenance(policy, 15); got.NewLogStart != 10 {
-		t.Fatalf("%+v", got)
-	}
+
+	// The newest record has timestamp 9, so the log expires after time 14.
+	result := n.runMaintenance(policy, 14)
+	requireEqual(t, "NewLogStart before the expiry", result.NewLogStart, -1)
+	requireEqual(t, "CompactionDue", result.CompactionDue, false)
+
+	result = n.runMaintenance(policy, 15)
+	requireEqual(t, "NewLogStart after the expiry", result.NewLogStart, 10)
 	v := n.ref.View()
-	if v.LogStart != 10 || v.HighWatermark != 10 {
-		t.Fatalf("[%d, %d)", v.LogStart, v.HighWatermark)
-	}
-	var protocolErr *protocol.Error
-	if _, err := v.Read(9, logreader.Limits{MaxBytes: 1, Upto: 10}); !errors.As(err, &protocolErr) ||
-		protocolErr.Kafka != kerr.OffsetOutOfRange {
+	requireEqual(t, "log start", v.LogStart, 10)
+	requireEqual(t, "high watermark", v.HighWatermark, 10)
+
+	_, err := v.Read(9, logreader.Limits{MaxBytes: 1, Upto: 10})
+	var readErr *protocol.Error
+	if !errors.As(err, &readErr) {
 		t.Fatalf("read below log start: got %v, want OFFSET_OUT_OF_RANGE", err)
 	}
-	n.ref.Send(&AppendCompacted{Epoch: v.Epoch - 1, Done: func(err *protocol.Error) { protocolErr = err }})
-	if protocolErr == nil || protocolErr.Kafka != kerr.NotLeaderForPartition {
-		t.Fatalf("stale epoch: got %v, want NOT_LEADER_OR_FOLLOWER", protocolErr)
-	}
+	checkKafkaError(t, "read below log start", readErr, kerr.OffsetOutOfRange)
+
+	var appendErr *protocol.Error
+	n.ref.Send(&AppendCompacted{Epoch: v.Epoch - 1, Done: func(err *protocol.Error) { appendErr = err }})
+	checkKafkaError(t, "compaction entry of a stale epoch", appendErr, kerr.NotLeaderForPartition)
 }

@@ -12,6 +12,7 @@ import (
 func TestDescribeProducersOnFollowers(t *testing.T) {
 	w := newThreeReplicaGroup(t)
 	w.runUntilIdle()
+
 	b := batch.Build([]batch.Record{{Value: []byte("x")}})
 	b.SetProducer(7, 3, 0)
 	w.leader().ref.Send(&AppendRequest{Batches: b, Epoch: -1, Done: func(a AppendResult) {
@@ -20,6 +21,7 @@ func TestDescribeProducersOnFollowers(t *testing.T) {
 		}
 	}})
 	w.runUntilIdle()
+
 	for _, n := range w.nodes {
 		var got []partition.ProducerState
 		n.ref.Send(&DescribeProducers{Done: func(all []partition.ProducerState, err *protocol.Error) {
@@ -29,8 +31,16 @@ func TestDescribeProducersOnFollowers(t *testing.T) {
 			got = all
 		}})
 		w.run()
-		if len(got) != 1 || got[0].ID != 7 || got[0].Epoch != 3 {
-			t.Errorf("node %d: got %+v, want producer 7 with epoch 3", n.id, got)
+
+		if len(got) != 1 {
+			t.Errorf("node %d: got producers %+v, want one", n.id, got)
+			continue
+		}
+		if got[0].ID != 7 {
+			t.Errorf("node %d: got producer ID %d, want 7", n.id, got[0].ID)
+		}
+		if got[0].Epoch != 3 {
+			t.Errorf("node %d: got producer epoch %d, want 3", n.id, got[0].Epoch)
 		}
 	}
 }

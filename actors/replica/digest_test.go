@@ -14,21 +14,25 @@ func TestDigestIgnoresTrimmedEntries(t *testing.T) {
 		n.produce(batch.Record{Value: []byte("v")})
 	}
 	n.ref.Send(&Trim{Offset: 5, Done: func(int64, *protocol.Error) {}})
+
 	want := ""
 	for reclaimed := range uint64(5) {
 		v := *n.ref.View()
 		src := v.Source()
 		src.First += reclaimed
 		v.SetSource(src)
+
 		applied, hash, err := v.Digest()
-		if err != nil || applied != v.Applied() {
-			t.Fatal(applied, err)
+		if err != nil {
+			t.Fatalf("digest after reclaiming %d entries: %v", reclaimed, err)
 		}
+		requireEqual(t, "applied index of the digest", applied, v.Applied())
+
 		if want == "" {
 			want = hash
 		}
 		if hash != want {
-			t.Errorf("digest changed after reclaiming %d entries", reclaimed)
+			t.Errorf("digest after reclaiming %d entries: got %s, want %s", reclaimed, hash, want)
 		}
 	}
 }

@@ -1,15 +1,16 @@
 package replica
 
-import (
-	"slices"
-	"testing"
-)
+import "testing"
 
 func TestDownloadsShareTheBudget(t *testing.T) {
 	budget := &DownloadBudget{Bytes: 8}
 	a, b := downloadShare{budget: budget}, downloadShare{budget: budget}
-	got := []int64{a.update(true), b.update(true), a.update(true), a.update(false), a.update(false), b.update(true)}
-	if want := []int64{8, 4, 4, 0, 0, 8}; !slices.Equal(got, want) {
-		t.Errorf("got windows %v, want %v", got, want)
-	}
+
+	checkEqual(t, "window of the only download", a.update(true), 8)
+	checkEqual(t, "window of a second download", b.update(true), 4)
+	checkEqual(t, "window of the first of two downloads", a.update(true), 4)
+
+	checkEqual(t, "window of a finished download", a.update(false), 0)
+	checkEqual(t, "window of a download that finishes twice", a.update(false), 0)
+	checkEqual(t, "window of the remaining download", b.update(true), 8)
 }

@@ -22,6 +22,7 @@ func TestElectionSucceedsWithEqualRanks(t *testing.T) {
 			cases = append(cases, [][]int{one, other})
 		}
 	}
+
 	for _, known := range cases {
 		t.Run(fmt.Sprint(known), func(t *testing.T) { newGroupWithPreferences(t, known...).electInLockstep(300) })
 	}
@@ -30,11 +31,12 @@ func TestElectionSucceedsWithEqualRanks(t *testing.T) {
 // A single split vote does not override the preference order.
 func TestPreferredReplicaWinsAfterSplitVote(t *testing.T) {
 	w := newGroupWithPreferences(t, []int{2, 1, 3}, []int{2, 1, 3})
+
 	w.nodes[0].actor.replica.Campaign()
 	leader := w.electInLockstep(300)
-	if votes := leader.actor.status.Term - raft.BootstrapPosition.Term; leader.id != 2 || votes != 2 {
-		t.Errorf("replica %d leads after %d votes, want replica 2 after 2", leader.id, votes)
-	}
+
+	checkEqual(t, "leader", leader.id, 2)
+	checkEqual(t, "number of elections", leader.actor.status.Term-raft.BootstrapPosition.Term, 2)
 }
 
 // newGroupWithPreferences returns a Raft group with one starting replica per preference order. The
@@ -63,6 +65,7 @@ func (g *testGroup) electInLockstep(maxTicks int) *testNode {
 			n.ref.Send(&Tick{1})
 		}
 	}
+
 	g.t.Fatalf("no leader after %d ticks and %d elections",
 		maxTicks, g.nodes[0].actor.status.Term-raft.BootstrapPosition.Term)
 	return nil
@@ -77,6 +80,7 @@ func (g *testGroup) exchangeMessages() (progressed bool) {
 			n.actor.HandleBatch(all)
 		}
 	}
+
 	for _, n := range g.nodes {
 		all := n.sent
 		n.sent = nil

@@ -22,6 +22,7 @@ func (n *singleNode) appendPartialCompaction(bytes int) {
 	})); err != nil {
 		n.t.Fatal(err)
 	}
+
 	n.ref.send(&AppendCompacted{
 		Entry: compaction.Finish()[0],
 		Epoch: n.ref.View().Epoch,
@@ -42,6 +43,7 @@ func TestFetchReleasesUnreturnedData(t *testing.T) {
 	}
 	defer store.Close()
 	n := newSingleNodeWithStore(t, store, func() storage.Store { return store })
+
 	const records, size, kept = 40, 40_000, 900_000
 	for range records {
 		n.produce(batch.Record{Value: make([]byte, size)})
@@ -49,22 +51,38 @@ func TestFetchReleasesUnreturnedData(t *testing.T) {
 	}
 	v := *n.ref.View()
 	v.DropTail()
-	for _, c := range []struct{ maxBytes, minBytes, blocks int }{
-		{1 << 20, 1 << 19, 2}, {16 << 20, records * size, 4}, {size / 2, 0, 0},
-	} {
-		l := &inflight.Counters{}
-		memory := bufpool.Arena{InFlight: l}
-		chunks, err := v.Read(0, logreader.Limits{MaxBytes: c.maxBytes, Upto: v.HighWatermark, Blocks: &memory})
+
+	tests := []struct {
+		name          string
+		maxBytes      int
+		wantMinBytes  int
+		wantMaxBlocks int64
+	}{
+		{name: "some records", maxBytes: 1 << 20, wantMinBytes: 1 << 19, wantMaxBlocks: 2},
+		{name: "all records", maxBytes: 16 << 20, wantMinBytes: records * size, wantMaxBlocks: 4},
+		{name: "less than one record", maxBytes: size / 2, wantMinBytes: 0, wantMaxBlocks: 0},
+	}
+	for _, test := range tests {
+		counters := &inflight.Counters{}
+		memory := bufpool.Arena{InFlight: counters}
+		chunks, err := v.Read(0, logreader.Limits{MaxBytes: test.maxBytes, Upto: v.HighWatermark, Blocks: &memory})
+		if err != nil {
+			t.Fatalf("%s: %v", test.name, err)
+		}
+
 		got := 0
 		for _, chunk := range chunks {
 			got += len(chunk)
 		}
-		if err != nil || got < c.minBytes ||
-			logreader.ForEachBatch(chunks, func(batch.Batch) {}) != int64(len(chunks)) {
-			t.Fatalf("got %d bytes in %d chunks, error %v, with MaxBytes %d", got, len(chunks), err, c.maxBytes)
+		if got < test.wantMinBytes {
+			t.Fatalf("%s: got %d bytes, want at least %d", test.name, got, test.wantMinBytes)
 		}
-		if used := l.Read()["buffers"]; used > int64(c.blocks) {
-			t.Errorf("%d bytes of records take %d blocks, want %d at most", got, used, c.blocks)
+
+		// Each chunk holds one record.
+		nextOffset := logreader.ForEachBatch(chunks, func(batch.Batch) {})
+		requireEqual(t, test.name+": next offset", nextOffset, int64(len(chunks)))
+		if used := counters.Read()["buffers"]; used > test.wantMaxBlocks {
+			t.Errorf("%s: %d bytes take %d blocks, want at most %d", test.name, got, used, test.wantMaxBlocks)
 		}
 		memory.Release()
 	}

@@ -60,6 +60,7 @@ func (n *testNode) Write(w groupcommit.Write) {
 	}
 	w.Done()
 }
+
 func (n *testNode) Send(to metadata.NodeID, m transport.RaftMessage) bool {
 	n.sent = append(n.sent, sentMessage{to, m.Message})
 	return true
@@ -71,6 +72,7 @@ func (n *testNode) RefreshMembers(r *Ref, term uint64) {
 		r.Send(&MembersChanged{Members: n.group.members, Version: n.group.version, Index: n.group.version, Term: term})
 	}
 }
+
 func (n *testNode) Flush()                                                            {}
 func (n *testNode) OnViewChanged(*View)                                               {}
 func (n *testNode) OnSnapshotRestored(storage.RaftGroupID, storage.ReplicaID, uint64) {}
@@ -88,8 +90,10 @@ func newRaftGroup(t testing.TB, replicas int) *testGroup {
 	var ids []storage.ReplicaID
 	var members Members
 	for id := storage.ReplicaID(1); int(id) <= replicas; id++ {
-		ids, members = append(ids, id), append(members, Member{Replica: id, Node: metadata.NodeID(id)})
+		ids = append(ids, id)
+		members = append(members, Member{Replica: id, Node: metadata.NodeID(id)})
 	}
+
 	for _, id := range ids {
 		n := &testNode{group: w, id: metadata.NodeID(id), store: memory.New()}
 		if err := n.store.Write([]storage.Append{raft.Bootstrap(256, id, ids, nil)}); err != nil {
@@ -99,6 +103,7 @@ func newRaftGroup(t testing.TB, replicas int) *testGroup {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		n.ref, err = OpenPartition(Options{
 			Now:       func() int64 { return time.Now().UnixMilli() },
 			RaftGroup: 256,
@@ -131,6 +136,7 @@ func (g *testGroup) run() {
 				n.batches++
 				n.actor.HandleBatch(all)
 			}
+
 			all := n.sent
 			n.sent = nil
 			for _, s := range all {
@@ -166,6 +172,7 @@ func (g *testGroup) advanceHeartbeat() {
 			}
 			continue
 		}
+
 		due, heartbeats := n.ref.AdvanceTicks(raft.HeartbeatTicks)
 		if due > 0 {
 			n.ref.Send(&Tick{due})
@@ -174,6 +181,7 @@ func (g *testGroup) advanceHeartbeat() {
 			n.sent = append(n.sent, sentMessage{s.To, s.Message})
 		}
 	}
+
 	g.run()
 }
 
@@ -181,10 +189,12 @@ func (g *testGroup) advanceHeartbeat() {
 func (g *testGroup) runUntilIdle() {
 	for range 100 {
 		before := g.totalBatches()
-		if g.advanceHeartbeat(); g.totalBatches() == before && g.leader() != nil {
+		g.advanceHeartbeat()
+		if g.totalBatches() == before && g.leader() != nil {
 			return
 		}
 	}
+
 	g.t.Fatal("the replicas do not become idle")
 }
 
@@ -208,26 +218,21 @@ func (g *testGroup) leader() *testNode {
 func TestIdleReplicasAreNotScheduled(t *testing.T) {
 	w := newThreeReplicaGroup(t)
 	w.runUntilIdle()
-	batches, epoch := w.totalBatches(), w.leader().ref.View().Epoch
-	for range 1000 {
-		w.advanceHeartbeat()
-	}
-	if now := w.totalBatches(); now != batches {
-		t.Errorf("got %d mailbox batches in 1000 heartbeats, want 0", now-batches)
-	}
-	if v := w.leader().ref.View(); v.Epoch != epoch || len(v.InSync) != 3 {
-		t.Errorf("epoch or ISR changed while idle: %+v", v)
-	}
+	batches := w.totalBatches()
+	epoch := w.leader().ref.View().Epoch
+
+	w.advanceHeartbeats(1000)
+	checkEqual(t, "mailbox batches in 1000 heartbeats", w.totalBatches()-batches, 0)
+	checkEqual(t, "epoch while idle", w.leader().ref.View().Epoch, epoch)
+	checkEqual(t, "ISR size while idle", len(w.leader().ref.View().InSync), 3)
+
 	// Heartbeats received while idle are replayed on wakeup, so no election starts.
 	for k := range 3 {
 		w.leader().ref.Send(&SetDraining{})
 		w.run()
-		for range k + 1 {
-			w.advanceHeartbeat()
-		}
-		if v := w.leader().ref.View(); v.Epoch != epoch || len(v.InSync) != 3 {
-			t.Fatalf("epoch or ISR changed after wakeup: %+v", v)
-		}
+		w.advanceHeartbeats(k + 1)
+		requireEqual(t, "epoch after a wakeup", w.leader().ref.View().Epoch, epoch)
+		requireEqual(t, "ISR size after a wakeup", len(w.leader().ref.View().InSync), 3)
 	}
 }
 
@@ -235,7 +240,9 @@ func TestIdleReplicasAreNotScheduled(t *testing.T) {
 func TestGetStatusKeepsReplicaIdle(t *testing.T) {
 	w := newThreeReplicaGroup(t)
 	w.runUntilIdle()
-	batches, leaders := w.totalBatches(), 0
+	batches := w.totalBatches()
+
+	leaders := 0
 	for _, n := range w.nodes {
 		n.ref.Send(&GetStatus{Done: func(s Status) {
 			if s.Established && s.InSync == 3 && s.Followers[0].Reachable && s.Followers[1].Reachable {
@@ -244,9 +251,10 @@ func TestGetStatusKeepsReplicaIdle(t *testing.T) {
 		}})
 	}
 	w.run()
-	if w.advanceHeartbeats(10); w.totalBatches() != batches+3 || leaders != 1 {
-		t.Errorf("got %d mailbox batches and %d healthy leaders, want 3 and 1", w.totalBatches()-batches, leaders)
-	}
+	w.advanceHeartbeats(10)
+
+	checkEqual(t, "mailbox batches of three replicas", w.totalBatches()-batches, 3)
+	checkEqual(t, "leaders that report two reachable followers in sync", leaders, 1)
 }
 
 // Callers skip GetStatus if IsIdleAndFullyReplicated is true, so the two must agree even during a
@@ -255,32 +263,33 @@ func TestFullyReplicatedLeaderReportsNoLag(t *testing.T) {
 	w := newThreeReplicaGroup(t)
 	w.runUntilIdle()
 	l := w.leader()
+
 	for _, n := range w.nodes {
 		if n.ref.IsIdleAndFullyReplicated() != (n == l) {
 			t.Fatalf("node %d: IsIdleAndFullyReplicated() = %t, want true only on leader %d",
 				n.id, n.ref.IsIdleAndFullyReplicated(), l.id)
 		}
 	}
+
 	checkStatus := func() {
 		replicated := l.ref.IsIdleAndFullyReplicated()
 		l.ref.Send(&GetStatus{Done: func(s Status) {
-			if replicated && slices.ContainsFunc(s.Followers, func(f FollowerStatus) bool {
-				return f.Lag > 0 || !f.Reachable
-			}) {
+			isLagging := func(f FollowerStatus) bool { return f.Lag > 0 || !f.Reachable }
+			if replicated && slices.ContainsFunc(s.Followers, isLagging) {
 				t.Errorf("fully replicated leader reports lagging followers: %+v", s.Followers)
 			}
 		}})
 		w.run()
 	}
+
 	w.isolated = l.id%3 + 1
 	for range 20 {
 		w.advanceHeartbeat()
 		checkStatus()
 	}
-	if !l.ref.IsIdle() || l.ref.IsIdleAndFullyReplicated() {
-		t.Errorf("with a follower down: idle = %t, fully replicated = %t; want true, false",
-			l.ref.IsIdle(), l.ref.IsIdleAndFullyReplicated())
-	}
+
+	checkEqual(t, "IsIdle() with a follower down", l.ref.IsIdle(), true)
+	checkEqual(t, "IsIdleAndFullyReplicated() with a follower down", l.ref.IsIdleAndFullyReplicated(), false)
 }
 
 // A write wakes an idle Raft group and is acknowledged.
@@ -288,6 +297,7 @@ func TestIdleGroupAcceptsWrites(t *testing.T) {
 	w := newThreeReplicaGroup(t)
 	for want := range int64(5) {
 		w.runUntilIdle()
+
 		got := int64(-1)
 		w.leader().ref.Append(&AppendRequest{
 			Batches: batch.Build([]batch.Record{{Value: []byte("a")}}),
@@ -300,6 +310,7 @@ func TestIdleGroupAcceptsWrites(t *testing.T) {
 			},
 		})
 		w.run()
+
 		if got != want {
 			t.Fatalf("the record is at %d, want %d", got, want)
 		}
@@ -313,6 +324,7 @@ func TestIdleGroupDetectsLeaderFailure(t *testing.T) {
 	w.runUntilIdle()
 	dead := w.leader()
 	w.isolated = dead.id
+
 	for n := 1; ; n++ {
 		w.advanceHeartbeat()
 		if l := w.leader(); l != nil {
@@ -325,12 +337,14 @@ func TestIdleGroupDetectsLeaderFailure(t *testing.T) {
 			t.Fatalf("no new leader after %d heartbeats", n)
 		}
 	}
-	for range 8 { // The isolated leader steps down.
-		w.advanceHeartbeat()
-	}
+
+	// The isolated leader steps down.
+	w.advanceHeartbeats(8)
 	if v := dead.ref.View(); v.Role == Leader {
 		t.Errorf("isolated leader did not step down: %+v", v)
 	}
+
+	// The group becomes idle again after the old leader returns.
 	w.isolated = 0
 	w.runUntilIdle()
 }
@@ -339,9 +353,8 @@ func TestIdleGroupDetectsLeaderFailure(t *testing.T) {
 func TestIdleGroupElectsOnNodeDown(t *testing.T) {
 	w := newThreeReplicaGroup(t)
 	w.runUntilIdle()
-	for range 3 {
-		w.advanceHeartbeat() // accumulate heartbeats that Raft has not processed
-	}
+	w.advanceHeartbeats(3) // accumulate heartbeats that Raft has not processed
+
 	dead := w.leader()
 	w.isolated = dead.id
 	for _, n := range w.nodes {
@@ -350,9 +363,10 @@ func TestIdleGroupElectsOnNodeDown(t *testing.T) {
 			w.run() // the first node campaigns before the second is notified
 		}
 	}
-	for n := 1; w.leader() == nil; n++ {
-		if n > 3 {
-			t.Fatalf("no leader %d ticks after NodeDown", n)
+
+	for ticks := 1; w.leader() == nil; ticks++ {
+		if ticks > 3 {
+			t.Fatalf("no leader %d ticks after NodeDown", ticks)
 		}
 		for _, n := range w.nodes {
 			if n != dead {
@@ -369,6 +383,7 @@ func TestTickBacklogDoesNotCauseElection(t *testing.T) {
 	w := newThreeReplicaGroup(t)
 	w.runUntilIdle()
 	term := w.leader().actor.status.Term
+
 	for range 100 {
 		for _, n := range w.nodes {
 			for range 10 {
@@ -377,24 +392,31 @@ func TestTickBacklogDoesNotCauseElection(t *testing.T) {
 		}
 		w.run()
 	}
-	if l := w.leader(); l == nil || l.actor.status.Term != term {
-		t.Errorf("leadership changed")
+
+	leader := w.leader()
+	if leader == nil {
+		t.Fatal("the group has no leader after the tick backlog")
 	}
+	checkEqual(t, "term after the tick backlog", leader.actor.status.Term, term)
 }
 
 // The tick sum is capped at the heartbeat interval or the largest single Tick.
 func TestCoalesceTicks(t *testing.T) {
 	one, four := &Tick{1}, &Tick{4}
-	for want, all := range map[int][]any{
-		0: {},
-		1: {one},
-		2: {one, one},
-		4: {one, one, one, one, one, one},
-		8: {four, &Tick{8}, one},
-	} {
-		if got := coalesceTicks(all); got != want {
-			t.Errorf("%d messages bring %d ticks, want %d", len(all), got, want)
-		}
+	tests := []struct {
+		name     string
+		messages []any
+		want     int
+	}{
+		{name: "no ticks", messages: []any{}, want: 0},
+		{name: "one tick", messages: []any{one}, want: 1},
+		{name: "sum below the cap", messages: []any{one, one}, want: 2},
+		{name: "capped at the heartbeat interval", messages: []any{one, one, one, one, one, one}, want: 4},
+		{name: "capped at the largest tick", messages: []any{four, &Tick{8}, one}, want: 8},
+	}
+
+	for _, test := range tests {
+		checkEqual(t, test.name, coalesceTicks(test.messages), test.want)
 	}
 }
 
@@ -403,6 +425,7 @@ func TestInFlightEntriesDoNotShrinkISR(t *testing.T) {
 	w := newThreeReplicaGroup(t)
 	w.runUntilIdle()
 	l := w.leader()
+
 	w.isolated = l.id%3 + 1
 	l.ref.Append(&AppendRequest{
 		Batches: batch.Build([]batch.Record{{Value: []byte("a")}}),
@@ -412,6 +435,7 @@ func TestInFlightEntriesDoNotShrinkISR(t *testing.T) {
 	w.run()
 	l.ref.Send(&Tick{raft.HeartbeatTicks})
 	w.run()
+
 	if in := l.ref.View().InSync; len(in) != 3 {
 		t.Errorf("ISR = %v, want 3 replicas", in)
 	}
@@ -423,10 +447,13 @@ func TestNewLeaderStartsWithFullISR(t *testing.T) {
 	w := newThreeReplicaGroup(t)
 	w.runUntilIdle()
 	old := w.leader()
+
 	for _, n := range w.nodes {
 		n.delayWrites = true
 	}
 	old.ref.Send(&TransferLeadership{})
+
+	// Complete only the writes that the election needs.
 	var next *testNode
 	for next == nil {
 		w.run()
@@ -439,17 +466,19 @@ func TestNewLeaderStartsWithFullISR(t *testing.T) {
 			t.Fatal("leadership was not transferred")
 		}
 	}
+
+	// The ISR check is due before any follower has responded.
 	next.ref.Send(&Tick{isrTicks})
 	w.run()
 	if next.ref.View().Role == Leader {
 		t.Fatal("leader role published before the first entry was committed")
 	}
+
 	for w.completeOldestWrites() {
 		w.run()
 	}
-	if v := next.ref.View(); v.Role != Leader || len(v.InSync) != 3 {
-		t.Errorf("view = %+v, want a leader with a full ISR", v)
-	}
+	checkEqual(t, "role of the new leader", next.ref.View().Role, Leader)
+	checkEqual(t, "ISR size", len(next.ref.View().InSync), 3)
 }
 
 // completeOldestWrites completes one delayed write per node and reports whether any was pending.
@@ -470,6 +499,7 @@ func TestQuarantinedReplicaRespondsOnce(t *testing.T) {
 	w.runUntilIdle()
 	l := w.leader()
 	l.expectQuarantine = true
+
 	var responses [4]int
 	record := func(i int) *AppendRequest {
 		return &AppendRequest{
@@ -478,11 +508,13 @@ func TestQuarantinedReplicaRespondsOnce(t *testing.T) {
 			Done:    func(AppendResult) { responses[i]++ },
 		}
 	}
+
 	l.actor.HandleBatch([]any{
 		record(0), &Checkpoint{Done: func() { responses[1]++ }}, &CorruptionDetected{Cause: storage.ErrCorrupt},
 		record(2), &Checkpoint{Done: func() { responses[3]++ }},
 	})
 	l.actor.Stopped()
+
 	if responses != [4]int{1, 1, 1, 1} {
 		t.Errorf("response counts = %v, want 1 each", responses)
 	}
@@ -493,6 +525,7 @@ func TestQuarantinedReplicaRespondsOnce(t *testing.T) {
 func TestSlowElectionIsNotRestarted(t *testing.T) {
 	w := newThreeReplicaGroup(t)
 	w.runUntilIdle()
+
 	dead := w.leader()
 	w.isolated = dead.id
 	before := dead.actor.status.Term
@@ -504,16 +537,18 @@ func TestSlowElectionIsNotRestarted(t *testing.T) {
 			survivors = append(survivors, n)
 		}
 	}
-	for n := 0; w.leader() == nil; n++ {
-		if n > 60 {
-			t.Fatal("no leader elected")
+
+	// Writes complete only in every second round.
+	for round := 0; w.leader() == nil; round++ {
+		if round > 60 {
+			t.Fatalf("no leader after %d rounds", round)
 		}
 		w.run()
 		for _, node := range survivors {
 			for range 2 { // Deliver delayed ticks in one batch.
 				node.ref.Send(&Tick{1})
 			}
-			if done := node.pendingWrites; n%2 == 1 {
+			if done := node.pendingWrites; round%2 == 1 {
 				node.pendingWrites = nil
 				for _, d := range done {
 					d()
@@ -522,6 +557,7 @@ func TestSlowElectionIsNotRestarted(t *testing.T) {
 		}
 		w.run()
 	}
+
 	if now := w.leader().actor.status.Term; now != before+1 {
 		t.Errorf("got %d elections, want 1", now-before)
 	}
@@ -533,30 +569,36 @@ func TestIdleLeaderDetectsFollowerFailure(t *testing.T) {
 	w := newThreeReplicaGroup(t)
 	w.runUntilIdle()
 	l := w.leader()
+
 	w.isolated = l.id%3 + 1
 	for n := 1; slices.Contains(l.ref.View().InSync, storage.ReplicaID(w.isolated)); n++ {
-		if w.advanceHeartbeat(); n > 5 {
+		w.advanceHeartbeat()
+		if n > 5 {
 			t.Fatalf("isolated follower still in the ISR after %d heartbeats: %+v", n, l.ref.View())
 		}
 	}
+
+	// The remaining replicas become idle, although the follower lacks a record.
 	l.ref.Append(&AppendRequest{
 		Batches: batch.Build([]batch.Record{{Value: []byte("a")}}),
 		Epoch:   -1,
 		Done:    func(AppendResult) {},
 	})
 	w.advanceHeartbeats(1 + 2*tailExpiryIntervals)
-	absent, batches := w.nodes[w.isolated-1], w.connectedNodeBatches()
-	if w.advanceHeartbeats(100); w.connectedNodeBatches() != batches {
-		t.Errorf("got %d mailbox batches with a follower down, want 0", w.connectedNodeBatches()-batches)
-	}
-	if v := l.ref.View(); v.Role != Leader || len(v.InSync) != 2 || len(v.Readers) != 1 {
-		t.Errorf("view = %+v, want a leader with 2 in-sync replicas and 1 reader", v)
-	}
+	batches := w.connectedNodeBatches()
+	w.advanceHeartbeats(100)
+	checkEqual(t, "mailbox batches with a follower down", w.connectedNodeBatches()-batches, 0)
+	v := l.ref.View()
+	checkEqual(t, "role with a follower down", v.Role, Leader)
+	checkEqual(t, "ISR size with a follower down", len(v.InSync), 2)
+	checkEqual(t, "readers with a follower down", len(v.Readers), 1)
+
+	// The follower returns and catches up.
+	absent := w.nodes[w.isolated-1]
 	w.isolated = 0
 	w.advanceHeartbeats(4)
-	if v := l.ref.View(); len(v.InSync) != 3 || absent.ref.View().HighWatermark != 1 {
-		t.Errorf("follower did not catch up: leader %+v, follower %+v", v, absent.ref.View())
-	}
+	checkEqual(t, "ISR size after the follower returned", len(l.ref.View().InSync), 3)
+	checkEqual(t, "high watermark of the follower", absent.ref.View().HighWatermark, 1)
 	w.runUntilIdle()
 }
 
@@ -578,6 +620,7 @@ func TestLeaderNotIdleWithStaleISR(t *testing.T) {
 	l := w.leader()
 	w.isolated = l.id%3 + 1
 	w.advanceHeartbeats(20)
+
 	absent := storage.ReplicaID(w.isolated)
 	response := &raftpb.Message{
 		Type: raftpb.MsgHeartbeatResp.Enum(),
@@ -585,11 +628,14 @@ func TestLeaderNotIdleWithStaleISR(t *testing.T) {
 		To:   new(uint64(l.id)),
 		Term: new(uint64(l.ref.View().Epoch)),
 	}
+
 	l.ref.Send(&Tick{raft.HeartbeatTicks})
 	l.ref.Send(&Step{From: w.isolated, Message: response})
 	w.isolated = 0
 	w.run()
-	if w.advanceHeartbeats(4); !slices.Contains(l.ref.View().InSync, absent) {
+	w.advanceHeartbeats(4)
+
+	if !slices.Contains(l.ref.View().InSync, absent) {
 		t.Errorf("ISR %v lacks the reconnected follower", l.ref.View().InSync)
 	}
 }
@@ -600,11 +646,14 @@ func TestIdleLeaderStepsDownWithoutQuorum(t *testing.T) {
 	w.runUntilIdle()
 	l := w.leader()
 	w.isolated = l.id%3 + 1
-	if w.advanceHeartbeats(20); !l.ref.IsIdle() {
+	w.advanceHeartbeats(20)
+	if !l.ref.IsIdle() {
 		t.Fatal("the leader is not idle without its follower")
 	}
+
 	w.isolated = l.id
-	if w.advanceHeartbeats(8); l.ref.View().Role == Leader {
+	w.advanceHeartbeats(8)
+	if l.ref.View().Role == Leader {
 		t.Errorf("isolated leader did not step down: %+v", l.ref.View())
 	}
 }
@@ -613,31 +662,44 @@ func TestIdleLeaderStepsDownWithoutQuorum(t *testing.T) {
 func TestIdleHeartbeatMatchedWithoutDecoding(t *testing.T) {
 	w := newThreeReplicaGroup(t)
 	w.runUntilIdle()
-	for _, n := range w.nodes {
-		i := n.ref.idle.Load()
-		if i == nil || len(i.outbound) != len(i.peers) {
-			t.Fatalf("node %d is not idle with one outbound heartbeat per peer", n.id)
+	encode := func(m *raftpb.Message) []byte {
+		t.Helper()
+		wire, err := proto.Marshal(m)
+		if err != nil {
+			t.Fatal(err)
 		}
-		for k := range i.peers {
-			b := &i.peers[k]
-			in, err := proto.Marshal(b.In)
-			if err != nil {
-				t.Fatal(err)
+		return wire
+	}
+
+	for _, n := range w.nodes {
+		idle := n.ref.idle.Load()
+		if idle == nil {
+			t.Fatalf("node %d is not idle", n.id)
+		}
+		if len(idle.outbound) != len(idle.peers) {
+			t.Fatalf("node %d has %d outbound heartbeats, want %d", n.id, len(idle.outbound), len(idle.peers))
+		}
+
+		for k := range idle.peers {
+			// The expected message matches. Only followers respond to it.
+			expected := idle.peers[k].In
+			response, ok := n.ref.HandleIdleHeartbeat(&transport.RaftMessage{Wire: encode(expected)})
+			if !ok {
+				t.Errorf("node %d did not match %v", n.id, expected)
 			}
-			response, ok := n.ref.HandleIdleHeartbeat(&transport.RaftMessage{Wire: in})
-			if !ok || (response.Message == nil) != i.isLeader {
-				t.Errorf("node %d did not match %v or returned the wrong response %v", n.id, b.In, response.Message)
+			if got, want := response.Message != nil, !idle.isLeader; got != want {
+				t.Errorf("node %d: got response %v, want a response: %t", n.id, response.Message, want)
 			}
-			if out, err := proto.Marshal(i.outbound[k].Message); err != nil || !bytes.Equal(out, i.outbound[k].Wire) {
-				t.Errorf("%v is encoded as %x", i.outbound[k].Message, i.outbound[k].Wire)
+
+			outbound := &idle.outbound[k]
+			if want := encode(outbound.Message); !bytes.Equal(outbound.Wire, want) {
+				t.Errorf("%v is encoded as %x, want %x", outbound.Message, outbound.Wire, want)
 			}
-			another := proto.CloneOf(b.In)
-			another.Term = new(b.In.GetTerm() + 1)
-			if in, err = proto.Marshal(another); err != nil {
-				t.Fatal(err)
-			}
-			if _, ok := n.ref.HandleIdleHeartbeat(&transport.RaftMessage{Wire: in}); ok {
-				t.Errorf("node %d matched unexpected message %v", n.id, another)
+
+			nextTerm := proto.CloneOf(expected)
+			nextTerm.Term = new(expected.GetTerm() + 1)
+			if _, ok := n.ref.HandleIdleHeartbeat(&transport.RaftMessage{Wire: encode(nextTerm)}); ok {
+				t.Errorf("node %d matched unexpected message %v", n.id, nextTerm)
 			}
 		}
 	}
@@ -647,17 +709,25 @@ func TestIdleHeartbeatMatchedWithoutDecoding(t *testing.T) {
 func TestStayedIdleResetByActivity(t *testing.T) {
 	w := newThreeReplicaGroup(t)
 	w.runUntilIdle()
+
 	for _, n := range w.nodes {
 		n.ref.StayedIdle()
 		w.advanceHeartbeat()
 		if !n.ref.StayedIdle() {
 			t.Errorf("node %d: StayedIdle() = false, want true", n.id)
 		}
+
 		n.ref.Send(&Tick{1})
 		w.run()
 		w.runUntilIdle()
-		if n.ref.StayedIdle() || !n.ref.IsIdle() || !n.ref.StayedIdle() {
-			t.Errorf("node %d: want StayedIdle() to return false, then true", n.id)
+		if n.ref.StayedIdle() {
+			t.Errorf("node %d: first StayedIdle() after activity = true, want false", n.id)
+		}
+		if !n.ref.IsIdle() {
+			t.Errorf("node %d: IsIdle() after activity = false, want true", n.id)
+		}
+		if !n.ref.StayedIdle() {
+			t.Errorf("node %d: second StayedIdle() after activity = false, want true", n.id)
 		}
 	}
 }

@@ -34,22 +34,32 @@ func TestIOClassAppliesToOffsetLookupAndRead(t *testing.T) {
 	for range 20 {
 		n.produce(batch.Record{Key: []byte("k"), Value: []byte("v")})
 	}
-	v, store := *n.ref.View(), &classRecorder{Store: n.store}
+
+	v := *n.ref.View()
+	store := &classRecorder{Store: n.store}
 	source := v.Source()
 	source.Store = store
 	v.SetSource(source)
 	v.SetCaches(nil, nil)
-	expect := func(want iosched.Class, err error) {
+
+	expect := func(operation string, want iosched.Class, err error) {
 		t.Helper()
-		if got := slices.Compact(store.classes); err != nil || !slices.Equal(got, []iosched.Class{want}) {
-			t.Errorf("got classes %v and error %v, want class %d", got, err, want)
+		if err != nil {
+			t.Errorf("%s: %v", operation, err)
+		}
+		if got := slices.Compact(store.classes); !slices.Equal(got, []iosched.Class{want}) {
+			t.Errorf("%s: got I/O classes %v, want only %v", operation, got, want)
 		}
 		store.classes = nil
 	}
+
 	limits := logreader.Limits{MaxBytes: 1 << 20, Upto: v.HighWatermark}
 	_, _, err := v.ReadForConsumer(7, limits, true)
-	expect(iosched.Fetch, err)
-	expect(iosched.Maintenance, v.WithClass(iosched.Maintenance).ScanRange(7, 9, func(batch.Batch) error { return nil }))
+	expect("ReadForConsumer", iosched.Fetch, err)
+
+	err = v.WithClass(iosched.Maintenance).ScanRange(7, 9, func(batch.Batch) error { return nil })
+	expect("ScanRange", iosched.Maintenance, err)
+
 	_, err = v.Read(7, limits)
-	expect(iosched.Foreground, err)
+	expect("Read", iosched.Foreground, err)
 }

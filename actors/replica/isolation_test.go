@@ -29,7 +29,8 @@ func (s *blockingStore) Entries(r storage.ReplicaID, lo, hi, maxBytes uint64) ([
 
 const laggingLearner = singleReplicaID + 1
 
-// newColdLeader returns a leader with an empty learner. The oldest log entries are only in the store.
+// newColdLeader returns a leader with an empty learner. The oldest log entries are only in the
+// store.
 func newColdLeader(t *testing.T) (*singleNode, *blockingStore) {
 	disk := memory.New()
 	store := &blockingStore{Store: disk}
@@ -38,6 +39,7 @@ func newColdLeader(t *testing.T) (*singleNode, *blockingStore) {
 	if err := store.Write([]storage.Append{bootstrap}); err != nil {
 		t.Fatal(err)
 	}
+
 	n := &singleNode{t: t, store: store, reopen: func() storage.Store { disk.Reopen(); return store }}
 	n.open()
 	n.ref.Append(&AppendRequest{Batches: benchBatch(1), Epoch: -1, Done: func(AppendResult) {}})
@@ -46,8 +48,8 @@ func newColdLeader(t *testing.T) (*singleNode, *blockingStore) {
 	return n, store
 }
 
-// Sixty-four leaders block in a store read while replicating to a lagging learner. A 65th replica in the same actor
-// system must still commit a record.
+// Sixty-four leaders block in a store read while replicating to a lagging learner. A 65th replica
+// in the same actor system must still commit a record.
 func TestBlockedReplicasDoNotDelayOtherReplicas(t *testing.T) {
 	const blockedReplicas = 64
 	system := actors.NewSystem(actors.Options{Fatal: func(_ string, cause any, _ []byte) { t.Error(cause) }})
@@ -70,7 +72,9 @@ func TestBlockedReplicasDoNotDelayOtherReplicas(t *testing.T) {
 			reading <- struct{}{}
 			<-unblock
 		}
-		// The learner acknowledges only the start of the log, so the leader reads the next entries from the store.
+
+		// The learner acknowledges only the start of the log, so the leader reads the next entries
+		// from the store.
 		response := &raftpb.Message{
 			Type: raftpb.MsgAppResp.Enum(), From: new(uint64(laggingLearner)), To: new(uint64(singleReplicaID)),
 			Term: new(n.actor.status.Term), Index: new(raft.BootstrapPosition.Index),
@@ -78,6 +82,7 @@ func TestBlockedReplicasDoNotDelayOtherReplicas(t *testing.T) {
 		spawn(fmt.Sprint("blocked-", i), n)
 		n.ref.Send(&Step{Message: response})
 	}
+
 	deadline := time.After(polltest.HangTimeout)
 	for i := range blockedReplicas {
 		select {
@@ -87,7 +92,8 @@ func TestBlockedReplicasDoNotDelayOtherReplicas(t *testing.T) {
 		}
 	}
 
-	healthy, appended := newSingleNode(t), make(chan AppendResult, 1)
+	healthy := newSingleNode(t)
+	appended := make(chan AppendResult, 1)
 	spawn("healthy", healthy)
 	healthy.ref.Append(&AppendRequest{Batches: benchBatch(1), Epoch: -1, Done: func(a AppendResult) { appended <- a }})
 	select {

@@ -15,6 +15,8 @@ func newTestTracker() (*latencyTracker, *latency.Recorder, func(latency.Timestam
 
 func TestLatencyTrackerRecordsStages(t *testing.T) {
 	c, s, setBatchStart := newTestTracker()
+
+	// Two mailbox batches propose entries.
 	setBatchStart(1000)
 	c.onRequestDequeued(&AppendRequest{sent: 400})
 	c.onRequestDequeued(&AppendRequest{}) // not sent by a Ref
@@ -23,6 +25,8 @@ func TestLatencyTrackerRecordsStages(t *testing.T) {
 	setBatchStart(2000)
 	c.onWriteSubmitted(9, plainWrite)
 	c.onProposed(9, [][]byte{make([]byte, 1)})
+
+	// The first proposal is applied as soon as it is durable, and the second 100 later.
 	setBatchStart(5000)
 	c.onWriteDurable()
 	c.onApplied(7)
@@ -30,21 +34,16 @@ func TestLatencyTrackerRecordsStages(t *testing.T) {
 	c.onWriteDurable()
 	setBatchStart(8100)
 	c.onApplied(9)
-	if got := s.Queue.Read(); got.Count != 1 || got.Sum != 600 {
-		t.Errorf("got queue latency %+v, want one sample of 600", got)
-	}
-	if got := s.ProposalBytes.Read(); got.Count != 2 || got.Sum != 43 {
-		t.Errorf("bytes: %+v, want 42 and 1", got)
-	}
-	if got := s.Replicate.Read(); got.Count != 2 || got.Sum != 100 {
-		t.Errorf("replicate: %+v, want 0 and 100", got)
-	}
-	if got := s.Apply.Read(); got.Count != 2 {
-		t.Errorf("apply: %+v, want two", got)
-	}
-	if len(c.writes)+len(c.proposals) != 0 {
-		t.Errorf("got %d pending writes and %d proposals, want 0", len(c.writes), len(c.proposals))
-	}
+
+	checkEqual(t, "queue samples", s.Queue.Read().Count, 1)
+	checkEqual(t, "queue latency", s.Queue.Read().Sum, 600)
+	checkEqual(t, "proposal size samples", s.ProposalBytes.Read().Count, 2)
+	checkEqual(t, "proposed bytes", s.ProposalBytes.Read().Sum, 30+12+1)
+	checkEqual(t, "replication samples", s.Replicate.Read().Count, 2)
+	checkEqual(t, "replication latency", s.Replicate.Read().Sum, 100)
+	checkEqual(t, "apply samples", s.Apply.Read().Count, 2)
+	checkEqual(t, "pending writes", len(c.writes), 0)
+	checkEqual(t, "pending proposals", len(c.proposals), 0)
 }
 
 func TestLatencyTrackerDropsProposalsOnLeadershipLoss(t *testing.T) {
@@ -52,9 +51,11 @@ func TestLatencyTrackerDropsProposalsOnLeadershipLoss(t *testing.T) {
 	setBatchStart(1)
 	c.onWriteSubmitted(3, plainWrite)
 	c.onProposed(3, nil)
+
 	c.onLeadershipLost()
 	c.onWriteDurable()
 	c.onApplied(3)
+
 	if got := s.Replicate.Read(); got.Count != 0 {
 		t.Errorf("replicate: got %+v, want no samples after leadership loss", got)
 	}
@@ -62,13 +63,14 @@ func TestLatencyTrackerDropsProposalsOnLeadershipLoss(t *testing.T) {
 
 func TestLatencyTrackerWithoutStages(t *testing.T) {
 	var c latencyTracker
+
 	c.beginBatch()
 	c.onRequestDequeued(&AppendRequest{sent: 1})
 	c.onWriteSubmitted(1, plainWrite)
 	c.onProposed(1, nil)
 	c.onWriteDurable()
 	c.onApplied(1)
-	if len(c.writes)+len(c.proposals) != 0 {
-		t.Error("tracker leaked pending writes or proposals")
-	}
+
+	checkEqual(t, "pending writes", len(c.writes), 0)
+	checkEqual(t, "pending proposals", len(c.proposals), 0)
 }

@@ -17,33 +17,40 @@ func TestLeadershipChecksWaitForTheirConfirmation(t *testing.T) {
 			responses = append(responses, name+" "+err.Kafka.Message)
 		})
 	}
-	add("a")
-	if !d.needsRound() {
-		t.Error("needsRound() = false, want true")
+	expectResponses := func(when string, want ...string) {
+		t.Helper()
+		if !slices.Equal(responses, want) {
+			t.Errorf("%s: got responses %q, want %q", when, responses, want)
+		}
 	}
+
+	// Checks a and b each get a round, and c gets none.
+	add("a")
+	checkEqual(t, "needsRound() with a new check", d.needsRound(), true)
 	d.assignRound(1)
 	add("b")
 	d.assignRound(2)
 	add("c")
+
 	d.completeThrough(1)
-	if want := []string{"a confirmed"}; !slices.Equal(responses, want) {
-		t.Errorf("got %q, want %q", responses, want)
-	}
+	expectResponses("after round 1", "a confirmed")
+
 	d.completeThrough(9)
-	if len(responses) != 2 || !d.needsRound() {
-		t.Errorf("got %q, want c to remain pending", responses)
-	}
+	expectResponses("after all rounds", "a confirmed", "b confirmed")
+	checkEqual(t, "needsRound() while c is pending", d.needsRound(), true)
+
 	d.failAll(notLeader(0))
-	if len(responses) != 3 || responses[2] != "c "+kerr.NotLeaderForPartition.Message || d.needsRound() {
-		t.Errorf("got %q, want NOT_LEADER_OR_FOLLOWER for c", responses)
-	}
+	expectResponses("after failAll", "a confirmed", "b confirmed", "c "+kerr.NotLeaderForPartition.Message)
+	checkEqual(t, "needsRound() after failAll", d.needsRound(), false)
 }
 
 func TestResetsProducer(t *testing.T) {
-	if !resetsProducer(protocol.Errorf(kerr.OutOfOrderSequenceNumber, "")) ||
-		resetsProducer(protocol.Errorf(kerr.NotLeaderForPartition, "")) ||
-		resetsProducer(protocol.Errorf(kerr.CorruptMessage, "")) {
-		t.Error("resetsProducer misclassified an error")
+	for code, want := range map[*kerr.Error]bool{
+		kerr.OutOfOrderSequenceNumber: true,
+		kerr.NotLeaderForPartition:    false,
+		kerr.CorruptMessage:           false,
+	} {
+		checkEqual(t, "resetsProducer("+code.Message+")", resetsProducer(protocol.Errorf(code, "")), want)
 	}
 }
 
@@ -56,12 +63,12 @@ func TestConfirmLeadership(t *testing.T) {
 			responses = append(responses, err)
 		}})
 	}
+
 	confirm(n.ref.View().Epoch)
+	requireEqual(t, "responses to the first request", len(responses), 1)
+	checkEqual(t, "error for the current epoch", responses[0], nil)
+
 	confirm(n.ref.View().Epoch + 1)
-	if len(responses) != 2 || !slices.ContainsFunc(responses, func(e *protocol.Error) bool { return e == nil }) ||
-		!slices.ContainsFunc(responses, func(e *protocol.Error) bool {
-			return e != nil && e.Kafka == kerr.NotLeaderForPartition
-		}) {
-		t.Errorf("got %v, want one success and one error", responses)
-	}
+	requireEqual(t, "responses to both requests", len(responses), 2)
+	checkKafkaError(t, "future epoch", responses[1], kerr.NotLeaderForPartition)
 }

@@ -69,59 +69,71 @@ func TestReadersTolerateMalformedBatches(t *testing.T) {
 	// The headers occupy 2 MB and compress to a few KiB. Decoding would need 40 bytes each, plus
 	// slice growth.
 	const headers = 1_000_000
+	const maxAllocatedBytes = 4 << 20 // per reader
 	plain := func(at int64, key string) batch.Batch {
 		return batch.Build([]batch.Record{{Timestamp: at, Key: []byte(key), Value: []byte("v")}})
 	}
+
 	for name, c := range map[string]struct {
 		stored []batch.Batch
 		search logreader.TimestampOffset // the first record of 2000 or later
 		lag    int64                     // time of the first record from offset 1 on
-		bound  uint64                    // maximum bytes allocated per reader
 	}{
 		"a record of many headers": {
-			[]batch.Batch{plain(1000, "a"), gzipBatch(2000, 1, encodeRecord(0, "b", headers)), plain(3000, "a")},
-			logreader.TimestampOffset{Offset: 1, Timestamp: 2000}, 2000, 4 << 20,
+			stored: []batch.Batch{
+				plain(1000, "a"), gzipBatch(2000, 1, encodeRecord(0, "b", headers)), plain(3000, "a"),
+			},
+			search: logreader.TimestampOffset{Offset: 1, Timestamp: 2000},
+			lag:    2000,
 		},
 		"superseded record in a multi-record batch": {
-			[]batch.Batch{
+			stored: []batch.Batch{
 				plain(1000, "a"), gzipBatch(2000, 2, append(encodeRecord(0, "b", headers), encodeRecord(1, "c", 1)...)),
 				plain(3000, "b"),
 			},
-			logreader.TimestampOffset{Offset: 1, Timestamp: 2000}, 2000, 4 << 20,
+			search: logreader.TimestampOffset{Offset: 1, Timestamp: 2000},
+			lag:    2000,
 		},
 		"invalid gzip": {
-			[]batch.Batch{plain(1000, "a"), rawGzipBatch(2000, 1, []byte("no gzip")), plain(3000, "a")},
-			logreader.TimestampOffset{Offset: 2, Timestamp: 3000}, 3000, 4 << 20,
+			stored: []batch.Batch{plain(1000, "a"), rawGzipBatch(2000, 1, []byte("no gzip")), plain(3000, "a")},
+			search: logreader.TimestampOffset{Offset: 2, Timestamp: 3000},
+			lag:    3000,
 		},
 		"inflated record count": {
-			[]batch.Batch{plain(1000, "a"), gzipBatch(2000, 1_000_000, make([]byte, 1000)), plain(3000, "a")},
-			logreader.TimestampOffset{Offset: 1_000_001, Timestamp: 3000}, 3000, 4 << 20,
+			stored: []batch.Batch{plain(1000, "a"), gzipBatch(2000, 1_000_000, make([]byte, 1000)), plain(3000, "a")},
+			search: logreader.TimestampOffset{Offset: 1_000_001, Timestamp: 3000},
+			lag:    3000,
 		},
 		"truncated 2 GiB record": {
-			[]batch.Batch{
+			stored: []batch.Batch{
 				plain(1000, "a"), gzipBatch(2000, 1, binary.AppendVarint(nil, math.MaxInt32)), plain(3000, "a"),
 			},
-			logreader.TimestampOffset{Offset: 2, Timestamp: 3000}, 3000, 4 << 20,
+			search: logreader.TimestampOffset{Offset: 2, Timestamp: 3000},
+			lag:    3000,
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			n := newSingleNode(t)
 			n.appendUnvalidated(c.stored...)
 			v := n.ref.View()
+
 			readers := map[string]func(){
 				"search": func() {
 					at, found, err := v.OffsetForTime(2000, nil)
-					if at.Epoch = 0; err != nil || !found || at != c.search {
-						t.Errorf("OffsetForTime(2000) = %+v, %v, %v; want %+v", at, found, err, c.search)
-					}
+					at.Epoch = 0
+					checkEqual(t, "OffsetForTime(2000): error", err, nil)
+					checkEqual(t, "OffsetForTime(2000): found", found, true)
+					checkEqual(t, "OffsetForTime(2000)", at, c.search)
 				},
 				"lag": func() {
-					if ms, found, err := v.TimeAt(1); err != nil || !found || ms != c.lag {
-						t.Errorf("TimeAt(1) = %d, %v, %v; want %d", ms, found, err, c.lag)
-					}
+					ms, found, err := v.TimeAt(1)
+					checkEqual(t, "TimeAt(1): error", err, nil)
+					checkEqual(t, "TimeAt(1): found", found, true)
+					checkEqual(t, "TimeAt(1)", ms, c.lag)
 				},
 				"compaction": func() { n.compactLog(1 << 40) },
 			}
+
 			trimmed := newSingleNode(t) // trimming the maximum timestamp forces a full scan
 			trimmed.appendUnvalidated(append([]batch.Batch{plain(9000, "z")}, c.stored...)...)
 			trimmed.ref.Send(&Trim{Offset: 1, Done: func(int64, *protocol.Error) {}})
@@ -129,15 +141,19 @@ func TestReadersTolerateMalformedBatches(t *testing.T) {
 				v := trimmed.ref.View()
 				want := logreader.TimestampOffset{Offset: v.HighWatermark - 1, Timestamp: 3000}
 				at, found, err := v.MaxTimestamp(nil)
-				if at.Epoch = 0; err != nil || !found || at != want || v.LogStart != 1 {
-					t.Errorf("MaxTimestamp() = %+v, %v, %v; want %+v", at, found, err, want)
-				}
+				at.Epoch = 0
+				checkEqual(t, "log start after the trim", v.LogStart, 1)
+				checkEqual(t, "MaxTimestamp(): error", err, nil)
+				checkEqual(t, "MaxTimestamp(): found", found, true)
+				checkEqual(t, "MaxTimestamp()", at, want)
 			}
+
 			for _, reader := range []string{"search", "lag", "compaction", "latest"} {
-				if got := allocatedBytes(readers[reader]); got > c.bound {
-					t.Errorf("%s exceeded the allocation limit: %d MiB", reader, got>>20)
+				if got := allocatedBytes(readers[reader]); got > maxAllocatedBytes {
+					t.Errorf("%s allocated %d KiB, want at most %d KiB", reader, got>>10, maxAllocatedBytes>>10)
 				}
 			}
+
 			if end := n.ref.View().HighWatermark; end != v.HighWatermark {
 				t.Errorf("high watermark = %d, want %d", end, v.HighWatermark)
 			}

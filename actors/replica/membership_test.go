@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"fmt"
 	"slices"
 	"testing"
 
@@ -23,9 +24,7 @@ func TestCanceledReassignmentAdvancesIndex(t *testing.T) {
 
 func checkIndexAdvances(t *testing.T, wanted Members) {
 	w := newThreeReplicaGroup(t)
-	for range 20 {
-		w.advanceHeartbeat()
-	}
+	w.advanceHeartbeats(20)
 	var leader *testNode
 	for _, n := range w.nodes {
 		if n.ref.View().Leader == n.ref.Replica {
@@ -33,25 +32,25 @@ func checkIndexAdvances(t *testing.T, wanted Members) {
 		}
 	}
 	before := leader.actor.status.Applied
+
 	w.members, w.version = wanted, 2
 	for _, n := range w.nodes {
 		n.ref.Send(&MembersChanged{Members: wanted, Version: 2})
 	}
-	for range 20 {
-		w.advanceHeartbeat()
-	}
-	g := leader.ref.Membership()
-	if g.Version != 2 || g.Applied != before+1 || len(g.Conf.GetVoters()) != 3 || len(g.Conf.GetLearners()) != 0 {
-		t.Errorf("members %v as of entry %d and version %d, before the move as of entry %d",
-			g.Conf, g.Applied, g.Version, before)
-	}
+	w.advanceHeartbeats(20)
+
+	got := leader.ref.Membership()
+	checkEqual(t, "membership version", got.Version, 2)
+	checkEqual(t, "applied index", got.Applied, before+1)
+	checkEqual(t, "voters", len(got.Conf.GetVoters()), 3)
+	checkEqual(t, "learners", len(got.Conf.GetLearners()), 0)
 }
 
 // A new leader may have stale metadata. It must refresh before adding a replica that may already be
 // scheduled for deletion.
 func TestNewLeaderRefreshesMembersBeforeChange(t *testing.T) {
 	for _, newerFirst := range []bool{false, true} {
-		checkRefreshBeforeChange(t, newerFirst)
+		t.Run(fmt.Sprint("newerFirst=", newerFirst), func(t *testing.T) { checkRefreshBeforeChange(t, newerFirst) })
 	}
 }
 
@@ -60,6 +59,8 @@ func TestNewLeaderRefreshesMembersBeforeChange(t *testing.T) {
 func checkRefreshBeforeChange(t *testing.T, newerFirst bool) {
 	w := newThreeReplicaGroup(t)
 	w.runUntilIdle()
+
+	// Until the refresh completes, the leader must not add replica 4.
 	old := Members{
 		{Replica: 1, Node: 1}, {Replica: 2, Node: 2}, {Replica: 4, Node: 4, Pending: true},
 		{Replica: 3, Node: 3, Leaving: true},
@@ -67,13 +68,13 @@ func checkRefreshBeforeChange(t *testing.T, newerFirst bool) {
 	for _, n := range w.nodes {
 		n.ref.Send(&MembersChanged{Members: old, Version: 2, Index: 2})
 	}
-	for range 20 {
-		w.advanceHeartbeat()
-	}
+	w.advanceHeartbeats(20)
+
 	l := w.leader()
-	if conf := l.ref.Membership().Conf; l.refreshRequests != 1 || len(conf.GetLearners()) != 0 {
-		t.Fatalf("got %d refresh requests and members %v, want 1 and no learners", l.refreshRequests, conf)
-	}
+	requireEqual(t, "refresh requests", l.refreshRequests, 1)
+	requireEqual(t, "learners before the refresh", len(l.ref.Membership().Conf.GetLearners()), 0)
+
+	// In either order, the newer target replaces replica 4 with replica 5.
 	next := Members{
 		{Replica: 1, Node: 1}, {Replica: 2, Node: 2}, {Replica: 3, Node: 3}, {Replica: 5, Node: 5, Pending: true},
 	}
@@ -84,11 +85,12 @@ func checkRefreshBeforeChange(t *testing.T, newerFirst bool) {
 		l.ref.Send(&MembersChanged{Members: next, Version: 3, Index: 3, Term: l.actor.status.Term})
 		l.ref.Send(&MembersChanged{Members: old, Version: 2, Index: 2}) // from an image that is older
 	}
-	for range 20 {
-		w.advanceHeartbeat()
-	}
-	if g := l.ref.Membership(); g.Version != 3 || !slices.Equal(g.Conf.GetLearners(), []uint64{5}) {
-		t.Errorf("unexpected members %v at version %d", g.Conf, g.Version)
+	w.advanceHeartbeats(20)
+
+	got := l.ref.Membership()
+	checkEqual(t, "membership version", got.Version, 3)
+	if learners := got.Conf.GetLearners(); !slices.Equal(learners, []uint64{5}) {
+		t.Errorf("got learners %v, want [5]", learners)
 	}
 }
 
@@ -102,21 +104,22 @@ func TestMetadataLeaderDetectsStaleMembership(t *testing.T) {
 		{RegisterNode: &metadata.RegisterNode{Node: metadata.Node{ID: 2, Incarnation: 2}}},
 	} {
 		data, err := command.Encode()
-		if err == nil {
-			_, err = c.machine.Apply(uint64(at+1), 1, data)
-		}
 		if err != nil {
-			t.Fatal(err)
+			t.Fatalf("encode command %d: %v", at, err)
+		}
+		if _, err := c.machine.Apply(uint64(at+1), 1, data); err != nil {
+			t.Fatalf("apply command %d: %v", at, err)
 		}
 	}
-	if !c.isMembershipStale(1) || c.isMembershipStale(3) {
-		t.Errorf("wrong staleness result at membership version %d", c.machine.Image().Meta.Version)
-	}
+
+	checkEqual(t, "isMembershipStale before the second node registered", c.isMembershipStale(1), true)
+	checkEqual(t, "isMembershipStale after the second node registered", c.isMembershipStale(3), false)
 }
 
 func TestTargetMembershipListsLostReplicas(t *testing.T) {
 	var c membershipChange
 	c.setTarget(MembersOf(&metadata.Partition{Leaving: []metadata.Replica{{ID: 1}, {ID: 2, Lost: true}}}), 1)
+
 	if lost := c.target.Lost; len(lost) != 1 || lost[0] != 2 {
 		t.Errorf("got lost replicas %v, want [2]", lost)
 	}

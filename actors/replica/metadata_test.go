@@ -15,6 +15,7 @@ func (n *testNode) openMetadata(members Members, publish func(*metadata.Image)) 
 	if err != nil {
 		n.group.t.Fatal(err)
 	}
+
 	n.mailbox, n.sent = nil, nil
 	n.ref, err = OpenMetadata(Options{
 		RaftGroup: metadata.MetaRaftGroup, Replica: states[0].Replica, Self: n.id, Members: members,
@@ -44,6 +45,7 @@ func TestMetadataNeverRevertsAfterRestart(t *testing.T) {
 		w.nodes = append(w.nodes, n)
 	}
 	w.runUntilIdle()
+
 	var result CommandResult
 	w.leader().ref.Send(&Command{
 		Command: metadata.Command{FormCluster: &metadata.FormCluster{
@@ -53,16 +55,22 @@ func TestMetadataNeverRevertsAfterRestart(t *testing.T) {
 	})
 	w.run()
 
+	if result.Index == 0 {
+		t.Fatalf("got command result %+v, want a nonzero index", result)
+	}
 	for _, n := range w.nodes {
-		if result.Index == 0 || applied[n.id] != result.Index {
-			t.Fatalf("node %d applied index %d, want the index of %+v", n.id, applied[n.id], result)
+		if applied[n.id] != result.Index {
+			t.Fatalf("node %d applied index %d, want %d", n.id, applied[n.id], result.Index)
 		}
 	}
+
+	// Restart each replica in isolation, so that it cannot learn the commit index from a peer.
 	for _, n := range w.nodes {
 		w.isolated = n.id
 		var replayed []uint64
 		n.openMetadata(members, func(i *metadata.Image) { replayed = append(replayed, i.Index) })
 		n.actor.HandleBatch(n.mailbox)
+
 		if len(replayed) == 0 || replayed[0] != result.Index {
 			t.Errorf("node %d published the indexes %v after a restart, want %d first", n.id, replayed, result.Index)
 		}

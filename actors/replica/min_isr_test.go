@@ -113,7 +113,8 @@ func TestISRToleratesLagUntilLimit(t *testing.T) {
 	g.advanceHeartbeats(1)
 	g.requireSlowFollower("out of sync")
 
-	// Returning to the allowed lag is not enough, or a slow follower would leave and rejoin constantly.
+	// Returning to the allowed lag is not enough, or a slow follower would leave and rejoin
+	// constantly.
 	g.requireOutcome(g.produce(1, 2), acknowledged)
 	g.advanceHeartbeats(1)
 	g.completeOldestWrites()

@@ -49,19 +49,24 @@ func (m *logModel) write() {
 		}
 		all[i] = r
 	}
+
 	b, err := batch.Build(all).Recompress(int8(m.IntN(2) * 2))
 	if err != nil {
 		m.t.Fatal(err)
 	}
+
 	base := int64(len(m.written))
 	m.ref.Append(&AppendRequest{Batches: b, Epoch: -1, Done: func(a AppendResult) {
-		if a.Err != nil || a.BaseOffset != base {
-			m.t.Fatalf("appended at %d, want %d: %v", a.BaseOffset, base, a.Err)
+		if a.Err != nil {
+			m.t.Fatalf("append at offset %d: %v", base, a.Err)
 		}
+		requireEqual(m.t, "base offset of the append", a.BaseOffset, base)
 	}})
+
 	for i, r := range all {
 		r.Offset = base + int64(i)
-		m.written, m.epochs = append(m.written, r), append(m.epochs, m.ref.View().Epoch)
+		m.written = append(m.written, r)
+		m.epochs = append(m.epochs, m.ref.View().Epoch)
 		if r.Key != nil {
 			m.latest[string(r.Key)] = r.Offset
 		}
@@ -82,10 +87,12 @@ func (m *logModel) trimOrCompact() {
 				}
 			},
 		})
+
 	case 1:
 		policy := compactPolicy
 		policy.Delete, policy.Compact, policy.RetentionMS = true, false, 10_000
 		m.runMaintenance(policy, m.now)
+
 	default:
 		policy := compactPolicy
 		policy.TombstoneMS = 2000
@@ -116,21 +123,35 @@ func (m *logModel) step() {
 func (m *logModel) checkRetainedRecords(v *View) []batch.Record {
 	m.t.Helper()
 	seen := m.readView(v, v.LogStart)
+
 	last := int64(-1)
 	present := map[int64]bool{}
 	for _, r := range seen {
 		want := m.written[r.Offset]
-		if r.Offset <= last || !bytes.Equal(r.Key, want.Key) || !bytes.Equal(r.Value, want.Value) ||
-			r.Timestamp != want.Timestamp {
-			m.t.Fatalf("record at offset %d (after %d) is out of order or modified", r.Offset, last)
+		if r.Offset <= last {
+			m.t.Fatalf("got offset %d after offset %d, want increasing offsets", r.Offset, last)
 		}
-		last, present[r.Offset] = r.Offset, true
+		if !bytes.Equal(r.Key, want.Key) {
+			m.t.Fatalf("offset %d: got key %q, want %q", r.Offset, r.Key, want.Key)
+		}
+		if !bytes.Equal(r.Value, want.Value) {
+			m.t.Fatalf("offset %d: got value %.20q (%d bytes), want %.20q (%d bytes)",
+				r.Offset, r.Value, len(r.Value), want.Value, len(want.Value))
+		}
+		if r.Timestamp != want.Timestamp {
+			m.t.Fatalf("offset %d: got timestamp %d, want %d", r.Offset, r.Timestamp, want.Timestamp)
+		}
+
+		last = r.Offset
+		present[r.Offset] = true
 	}
+
 	for key, offset := range m.latest {
 		if offset >= v.LogStart && m.written[offset].Value != nil && !present[offset] {
 			m.t.Fatalf("latest record of key %s at offset %d is missing", key, offset)
 		}
 	}
+
 	for offset := max(v.LogStart, v.Source().Cleaned.Upto); offset < v.HighWatermark; offset++ {
 		if !present[offset] {
 			m.t.Fatalf("uncompacted offset %d is missing", offset)
@@ -147,6 +168,7 @@ func (m *logModel) check() {
 		m.t.Fatalf("high watermark = %d, want %d", v.HighWatermark, len(m.written))
 	}
 	seen := m.checkRetainedRecords(v)
+
 	if v.LogStart < v.HighWatermark {
 		from := v.LogStart + m.Int64N(v.HighWatermark-v.LogStart)
 		m.readView(v, from)
@@ -155,6 +177,7 @@ func (m *logModel) check() {
 		m.readView(&stored, from)
 		m.checkBoundedRead(&stored, from)
 	}
+
 	m.checkTimes(v, seen)
 	m.checkEpochs(v)
 }
@@ -164,11 +187,19 @@ func (m *logModel) checkBoundedRead(v *View, from int64) {
 	m.t.Helper()
 	upto := from + 1 + m.Int64N(v.HighWatermark-from)
 	chunks, err := v.Read(from, logreader.Limits{MaxBytes: 1 << 20, MinOne: true, Upto: upto})
-	if err != nil || len(chunks) == 0 {
-		m.t.Fatalf("offset %d up to %d: %d chunks, %v", from, upto, len(chunks), err)
+	if err != nil {
+		m.t.Fatalf("read of [%d, %d): %v", from, upto, err)
 	}
-	if b, _, ok := batch.Next(chunks[0]); !ok || b.NextOffset() <= from {
-		m.t.Fatalf("offset %d up to %d leads to %d", from, upto, b.NextOffset())
+	if len(chunks) == 0 {
+		m.t.Fatalf("read of [%d, %d): got no chunks, want at least one", from, upto)
+	}
+
+	b, _, ok := batch.Next(chunks[0])
+	if !ok {
+		m.t.Fatalf("read of [%d, %d): the first chunk has no complete batch", from, upto)
+	}
+	if b.NextOffset() <= from {
+		m.t.Fatalf("read of [%d, %d): got next offset %d, want more than %d", from, upto, b.NextOffset(), from)
 	}
 }
 
@@ -183,26 +214,33 @@ func (m *logModel) checkTimes(v *View, seen []batch.Record) {
 		}
 		return -1
 	}
+
 	largest := int64(math.MinInt64)
 	for _, r := range seen {
 		largest = max(largest, r.Timestamp)
 	}
+
 	for _, ms := range []int64{0, m.Int64N(m.now + 1), m.now - m.Int64N(4000), largest} {
 		ms = max(ms, 0)
+		want := first(ms)
+		lookup := fmt.Sprintf("OffsetForTime(%d) in [%d, %d)", ms, v.LogStart, v.HighWatermark)
 		at, found, err := v.OffsetForTime(ms, nil)
-		if want := first(ms); err != nil || found != (want >= 0) || found && at.Offset != want {
-			m.t.Fatalf("lookup of timestamp %d in [%d, %d) returned %+v (found %v, error %v), want %d",
-				ms, v.LogStart, v.HighWatermark, at, found, err, want)
-		}
-		if found && (at.Timestamp != m.written[at.Offset].Timestamp || at.Epoch != m.epochs[at.Offset]) {
-			m.t.Fatalf("lookup of timestamp %d returned %+v, want timestamp %d and epoch %d",
-				ms, at, m.written[at.Offset].Timestamp, m.epochs[at.Offset])
+		requireEqual(m.t, lookup+": error", err, nil)
+		requireEqual(m.t, lookup+": found", found, want >= 0)
+		if found {
+			requireEqual(m.t, lookup+": offset", at.Offset, want)
+			requireEqual(m.t, lookup+": timestamp", at.Timestamp, m.written[want].Timestamp)
+			requireEqual(m.t, lookup+": epoch", at.Epoch, m.epochs[want])
 		}
 	}
+
+	lookup := fmt.Sprintf("MaxTimestamp() in [%d, %d)", v.LogStart, v.HighWatermark)
 	at, found, err := v.MaxTimestamp(nil)
-	if err != nil || found != (len(seen) > 0) || found && (at.Timestamp != largest || at.Offset != first(largest)) {
-		m.t.Fatalf("maximum timestamp lookup in [%d, %d) returned %+v (found %v, error %v), want %d at %d",
-			v.LogStart, v.HighWatermark, at, found, err, largest, first(largest))
+	requireEqual(m.t, lookup+": error", err, nil)
+	requireEqual(m.t, lookup+": found", found, len(seen) > 0)
+	if found {
+		requireEqual(m.t, lookup+": timestamp", at.Timestamp, largest)
+		requireEqual(m.t, lookup+": offset", at.Offset, first(largest))
 	}
 }
 
@@ -210,8 +248,12 @@ func (m *logModel) checkTimes(v *View, seen []batch.Record) {
 func (m *logModel) checkEpochs(v *View) {
 	m.t.Helper()
 	for offset, epoch := range m.epochs {
-		if got, end := v.EpochEnd(epoch); got != epoch || end <= int64(offset) {
-			m.t.Fatalf("offset %d, epoch %d: EpochEnd = (%d, %d), which implies truncation", offset, epoch, got, end)
+		gotEpoch, end := v.EpochEnd(epoch)
+		if gotEpoch != epoch {
+			m.t.Fatalf("EpochEnd(%d) returned epoch %d, want the same epoch", epoch, gotEpoch)
+		}
+		if end <= int64(offset) {
+			m.t.Fatalf("EpochEnd(%d) returned offset %d, which implies a truncation of offset %d", epoch, end, offset)
 		}
 		if got := v.EpochOf(int64(offset)); int64(offset) >= v.LogStart && got != epoch {
 			m.t.Fatalf("offset %d has epoch %d, not %d", offset, got, epoch)
@@ -249,8 +291,10 @@ func TestLogMatchesModelOnBadger(t *testing.T) {
 		}
 		return store
 	}
+
 	h := newLogModel(t, newSingleNodeWithStore(t, open(), open), 1)
 	t.Cleanup(func() { store.Close() })
+
 	for range 60 {
 		h.step()
 		h.check()

@@ -10,7 +10,8 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// reportHealthy gives all replicas a health view in which every node is healthy, and returns its entries.
+// reportHealthy gives all replicas a health view in which every node is healthy, and returns its
+// entries.
 func (g *testGroup) reportHealthy() map[metadata.NodeID]nodehealth.Status {
 	view := &nodehealth.View{Nodes: map[metadata.NodeID]nodehealth.Status{}}
 	for _, n := range g.nodes {
@@ -24,11 +25,15 @@ func TestTimeoutExtensionIsBounded(t *testing.T) {
 	g := newThreeReplicaGroup(t)
 	g.reportHealthy()
 	g.runUntilIdle()
-	slow, batches := g.leader(), g.totalBatches()
+	slow := g.leader()
+	batches := g.totalBatches()
+
+	// While the leader's node is healthy, late heartbeats do not even wake the replicas.
 	g.isolated = slow.id
-	if g.advanceHeartbeats(maxSilentIntervals - skippedIntervals); g.totalBatches() != batches {
-		t.Errorf("late heartbeats caused %d mailbox batches, want 0", g.totalBatches()-batches)
-	}
+	g.advanceHeartbeats(maxSilentIntervals - skippedIntervals)
+	checkEqual(t, "mailbox batches caused by late heartbeats", g.totalBatches()-batches, 0)
+
+	// The leader retains its role beyond the usual election timeout, but shrinks the ISR.
 	g.advanceHeartbeats(16)
 	for _, n := range g.nodes {
 		if got := n.ref.View().Leader; got != slow.ref.Replica {
@@ -38,8 +43,14 @@ func TestTimeoutExtensionIsBounded(t *testing.T) {
 	if isr := slow.ref.View().InSync; len(isr) != 1 {
 		t.Errorf("ISR = %v, want no silent follower", isr)
 	}
-	if g.advanceHeartbeats(12); g.leader() == nil || slow.ref.View().Role == Leader {
-		t.Error("the leader was not replaced after 13 s of silence")
+
+	// The extension ends eventually.
+	g.advanceHeartbeats(12)
+	if g.leader() == nil {
+		t.Error("no new leader after 13 s of silence")
+	}
+	if slow.ref.View().Role == Leader {
+		t.Error("the old leader did not step down after 13 s of silence")
 	}
 }
 
@@ -56,10 +67,13 @@ func TestTimeoutExtensionEndsWhenLeaderFails(t *testing.T) {
 		g.reportHealthy()
 		g.runUntilIdle()
 		old := g.leader()
+
 		fail(old)
 		g.run()
 		g.isolated = old.id
-		if g.advanceHeartbeats(10); g.leader() == nil {
+		g.advanceHeartbeats(10)
+
+		if g.leader() == nil {
 			t.Errorf("%s leader was not replaced within 4 s", name)
 		}
 	}
@@ -70,9 +84,11 @@ func TestQueuedResponsesPrecedeQuorumCheck(t *testing.T) {
 	g.runUntilIdle()
 	l := g.leader()
 	peer := &l.actor.idle.peers[0]
+
 	timeout := &Tick{3 * raft.HeartbeatTicks}
 	l.actor.HandleBatch([]any{timeout})
 	l.actor.HandleBatch([]any{timeout, &Step{From: metadata.NodeID(peer.Peer), Message: peer.In}})
+
 	if l.ref.View().Role != Leader {
 		t.Error("the leader stepped down although a response was in its mailbox")
 	}
@@ -83,12 +99,15 @@ func TestFollowerFailureWakesIdleLeaderOnce(t *testing.T) {
 	health := g.reportHealthy()
 	g.runUntilIdle()
 	g.advanceHeartbeats(2)
-	l, batches := g.leader(), g.leader().batches
+	l := g.leader()
+	batches := l.batches
+
 	g.isolated = l.id%3 + 1
 	health[g.isolated] = nodehealth.Status{}
-	if g.advanceHeartbeats(10); l.batches != batches+1 || len(l.ref.View().InSync) != 2 {
-		t.Errorf("got %d mailbox batches and ISR %v, want 1 and 2 replicas", l.batches-batches, l.ref.View().InSync)
-	}
+	g.advanceHeartbeats(10)
+
+	checkEqual(t, "mailbox batches of the leader", l.batches-batches, 1)
+	checkEqual(t, "ISR size", len(l.ref.View().InSync), 2)
 }
 
 // newLimitedGroup returns an unstarted group whose preferred leader uses the limiter.
@@ -101,27 +120,34 @@ func newLimitedGroup(t *testing.T, l *ElectionLimiter) *testGroup {
 func TestElectionLimiterServesCoordinatorsFirst(t *testing.T) {
 	limiter, holder := NewElectionLimiter(1), &Ref{}
 	limiter.acquire(holder, preferredElection)
+
+	// Three groups wait for the only permit. The last one has a coordinator.
 	var groups []*testGroup
 	for i := range 3 {
 		g := newLimitedGroup(t, limiter)
 		g.nodes[0].actor.hasCoordinator = i == 2
-		if g.run(); g.leader() != nil {
+		g.run()
+		if g.leader() != nil {
 			t.Fatal("a replica campaigned without a permit")
 		}
 		groups = append(groups, g)
 	}
+
 	limiter.release(holder)
 	var order []int
 	for range groups {
 		for i, g := range groups {
-			if g.run(); g.leader() != nil && !slices.Contains(order, i) {
+			g.run()
+			if g.leader() != nil && !slices.Contains(order, i) {
 				order = append(order, i)
 			}
 		}
 	}
-	if !slices.Equal(order, []int{2, 0, 1}) || limiter.free != 1 {
-		t.Errorf("got election order %v and %d free permits, want [2 0 1] and 1", order, limiter.free)
+
+	if want := []int{2, 0, 1}; !slices.Equal(order, want) {
+		t.Errorf("got election order %v, want %v", order, want)
 	}
+	checkEqual(t, "free permits", limiter.free, 1)
 }
 
 func TestElectionPermitPassesFromUnsuccessfulReplica(t *testing.T) {
@@ -143,9 +169,12 @@ func TestElectionPermitPassesFromUnsuccessfulReplica(t *testing.T) {
 		stuck.isolated = 1
 		stuck.run()
 		next.run()
+
 		end(stuck.nodes[0])
 		stuck.run()
-		if next.run(); next.leader() == nil {
+		next.run()
+
+		if next.leader() == nil {
 			t.Errorf("%s: the waiting group has no leader", name)
 		}
 	}
@@ -154,10 +183,12 @@ func TestElectionPermitPassesFromUnsuccessfulReplica(t *testing.T) {
 func TestReplicaVotesWithoutElectionPermit(t *testing.T) {
 	limiter := NewElectionLimiter(0)
 	g := newLimitedGroup(t, limiter)
+
 	g.isolated = 3
-	if g.advanceHeartbeats(2); g.leader() != g.nodes[1] || limiter.waiting[preferredElection].Len() != 0 {
-		t.Error("want the second replica to lead, and the first to cancel its request")
-	}
+	g.advanceHeartbeats(2)
+
+	checkEqual(t, "the second replica leads", g.leader() == g.nodes[1], true)
+	checkEqual(t, "permit requests that the first replica did not cancel", limiter.waiting[preferredElection].Len(), 0)
 }
 
 // electWithPendingFirstEntry returns a group with a new leader, and the only reachable voter, whose
@@ -220,15 +251,20 @@ func TestIdleLeaderSkipsHeartbeatsOnlyWhileHealthy(t *testing.T) {
 		g := newThreeReplicaGroup(t)
 		g.reportHealthy()[1] = nodehealth.Status{State: state}
 		g.runUntilIdle()
+
 		batches, rounds := g.totalBatches(), 0
 		for range 40 {
-			if g.advanceHeartbeat(); g.nodes[1].actor.idle.peers[0].receivedRecently.Load() {
+			g.advanceHeartbeat()
+			if g.nodes[1].actor.idle.peers[0].receivedRecently.Load() {
 				rounds++
 			}
 		}
-		if rounds != want || g.totalBatches() != batches {
-			t.Errorf("state %v: got %d heartbeats and %d mailbox batches, want %d and 0",
-				state, rounds, g.totalBatches()-batches, want)
+
+		if rounds != want {
+			t.Errorf("state %v: got %d heartbeats, want %d", state, rounds, want)
+		}
+		if got := g.totalBatches() - batches; got != 0 {
+			t.Errorf("state %v: got %d mailbox batches, want 0", state, got)
 		}
 	}
 }
@@ -236,15 +272,23 @@ func TestIdleLeaderSkipsHeartbeatsOnlyWhileHealthy(t *testing.T) {
 func TestStartDelayEndsWhenPreferredLeaderIsDown(t *testing.T) {
 	for state, want := range map[nodehealth.State]int{nodehealth.Healthy: 10, nodehealth.Down: 1} {
 		g := newThreeReplicaGroup(t)
-		g.reportHealthy()[1], g.isolated = nodehealth.Status{State: state}, 1
-		ref, intervals := g.nodes[1].ref, 0
+		g.reportHealthy()[1] = nodehealth.Status{State: state}
+		g.isolated = 1
+		ref := g.nodes[1].ref
 		ref.startDelay.Store(10 * raft.HeartbeatTicks)
 		g.run()
+
+		intervals := 0
 		for due := 0; due == 0 && !ref.NeedsEveryTick() && intervals < 100; intervals++ {
 			due, _ = ref.AdvanceTicks(raft.HeartbeatTicks)
 		}
-		if g.advanceHeartbeats(2); intervals != want || g.leader() != g.nodes[1] {
-			t.Errorf("state %v: first tick after %d intervals, want %d and then leadership", state, intervals, want)
+		if intervals != want {
+			t.Errorf("state %v: first tick after %d intervals, want %d", state, intervals, want)
+		}
+
+		g.advanceHeartbeats(2)
+		if g.leader() != g.nodes[1] {
+			t.Errorf("state %v: the second replica does not lead after its start delay", state)
 		}
 	}
 }

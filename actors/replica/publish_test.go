@@ -13,7 +13,8 @@ func TestLogSizePublishedWithLeadership(t *testing.T) {
 
 	n.restart()
 
-	if role, size := n.ref.View().Role, n.ref.Bytes(); role != Leader || size < valueBytes {
-		t.Errorf("got role %v with %d bytes, want a leader with at least %d", role, size, valueBytes)
+	checkEqual(t, "role", n.ref.View().Role, Leader)
+	if size := n.ref.Bytes(); size < valueBytes {
+		t.Errorf("got a log of %d bytes, want at least %d", size, valueBytes)
 	}
 }

@@ -2,6 +2,7 @@ package replica
 
 import (
 	"errors"
+	"fmt"
 	"testing"
 	"time"
 
@@ -19,21 +20,31 @@ func TestStatusIsPublishedByTicksAndNotByWrites(t *testing.T) {
 	g := newThreeReplicaGroup(t)
 	g.runUntilIdle()
 	leader := g.leader()
+
+	// A write leaves the status of the idle leader in place.
 	g.commitOneRecord()
-	if s := leader.ref.Status(); !s.Established || s.InSync != 3 || s.Counts.Records != 0 {
-		t.Errorf("after a write: got %+v, want the status of the idle leader", s)
-	}
+	status := leader.ref.Status()
+	checkEqual(t, "Established after a write", status.Established, true)
+	checkEqual(t, "InSync after a write", status.InSync, 3)
+	checkEqual(t, "records after a write", status.Counts.Records, 0)
+
 	g.advanceHeartbeat()
-	if s := leader.ref.Status(); s.Counts.Records != 1 || s.TailBytes == 0 {
-		t.Errorf("after a heartbeat: got %+v, want one cached record", s)
+	status = leader.ref.Status()
+	checkEqual(t, "records after a heartbeat", status.Counts.Records, 1)
+	if status.TailBytes == 0 {
+		t.Error("TailBytes after a heartbeat: got 0, want the size of the cached record")
 	}
+
+	// Replicas publish their final status before they become idle.
 	g.advanceHeartbeats(3 * tailExpiryIntervals)
 	for _, n := range g.nodes {
 		got, want := n.ref.Status(), n.actor.buildStatus()
-		if got.Status != want.Status || got.Counts != want.Counts || got.TailBytes != 0 {
-			t.Errorf("idle node %d: got %+v, want %+v", n.id, got, want)
-		}
+		node := fmt.Sprintf("idle node %d", n.id)
+		checkEqual(t, node+": Raft status", got.Status, want.Status)
+		checkEqual(t, node+": counts", got.Counts, want.Counts)
+		checkEqual(t, node+": TailBytes", got.TailBytes, 0)
 	}
+
 	if n := testing.AllocsPerRun(100, leader.actor.publishStatus); n != 0 {
 		t.Errorf("publishing the status allocates %g times, want 0", n)
 	}
@@ -46,6 +57,7 @@ func TestStatusShowsGrowingLagOfAbsentFollower(t *testing.T) {
 	g.isolated = leader.id%3 + 1
 	g.commitOneRecord()
 	g.advanceHeartbeats(20)
+
 	lag := func() time.Duration {
 		followers := leader.ref.Status().Followers
 		return max(followers[0].LagTime, followers[1].LagTime)
@@ -58,10 +70,12 @@ func TestStatusShowsQuarantine(t *testing.T) {
 	g := newThreeReplicaGroup(t)
 	g.runUntilIdle()
 	n := g.leader()
+
 	n.expectQuarantine = true
 	n.ref.Send(&CorruptionDetected{Cause: errors.New("checksum mismatch")})
 	g.run()
-	if s := n.ref.Status(); !s.Quarantined || len(s.Followers) != 0 {
-		t.Errorf("got %+v, want a quarantined replica without followers", s)
-	}
+
+	status := n.ref.Status()
+	checkEqual(t, "Quarantined", status.Quarantined, true)
+	checkEqual(t, "followers", len(status.Followers), 0)
 }

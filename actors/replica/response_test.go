@@ -12,6 +12,7 @@ import (
 func TestViewPublishedBeforeResponse(t *testing.T) {
 	n := newSingleNode(t)
 	responses := 0
+
 	for range 3 {
 		n.ref.Append(&AppendRequest{
 			Batches: batch.Build([]batch.Record{{Value: []byte("a")}, {Value: []byte("b")}}),
@@ -28,12 +29,14 @@ func TestViewPublishedBeforeResponse(t *testing.T) {
 			},
 		})
 	}
+
 	n.ref.Send(&Trim{Offset: 2, Done: func(start int64, err *protocol.Error) {
-		if visible := n.ref.View().LogStart; err != nil || start != 2 || visible != 2 {
-			t.Errorf("trim returned %d (%v) with log start %d, want 2", start, err, visible)
-		}
+		checkEqual(t, "trim error", err, nil)
+		checkEqual(t, "log start in the trim response", start, 2)
+		checkEqual(t, "log start in the view during the response", n.ref.View().LogStart, 2)
 		responses++
 	}})
+
 	if responses != 4 {
 		t.Fatalf("got %d responses, want 4", responses)
 	}

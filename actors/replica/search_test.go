@@ -19,6 +19,7 @@ func newLargeLog(t *testing.T, change func(n int, b batch.Batch)) *singleNode {
 	}
 	t.Cleanup(func() { store.Close() })
 	n := newSingleNodeWithStore(t, store, func() storage.Store { return store })
+
 	for i := range 40 {
 		b := batch.Build([]batch.Record{{Timestamp: int64(1000 + i), Value: make([]byte, 512<<10)}})
 		change(i, b)
@@ -35,6 +36,7 @@ func TestMaxTimestampAvoidsScanAfterMarker(t *testing.T) {
 		b.SetTransaction(true, false)
 		b.SetCRC()
 	})
+
 	n.ref.send(&EndTransaction{
 		Marker: batch.Marker{ProducerID: 7, Commit: true},
 		Epoch:  n.ref.View().Epoch,
@@ -44,14 +46,17 @@ func TestMaxTimestampAvoidsScanAfterMarker(t *testing.T) {
 			}
 		},
 	})
+
 	v := *n.ref.View()
 	v.DropTail()
-	if v.LastStable != 41 {
-		t.Fatalf("the transaction is open at %d", v.LastStable)
-	}
+	requireEqual(t, "last stable offset after the commit", v.LastStable, 41)
+
 	var at logreader.TimestampOffset
-	if got := allocatedBytes(func() { at, _, _ = v.MaxTimestamp(nil) }); got > 4<<20 || at.Offset != 39 {
-		t.Errorf("got %+v using %d KiB, want offset 39 using at most 4 MiB", at, got>>10)
+	allocated := allocatedBytes(func() { at, _, _ = v.MaxTimestamp(nil) })
+
+	checkEqual(t, "offset of the maximum timestamp", at.Offset, 39)
+	if allocated > 4<<20 {
+		t.Errorf("the lookup allocated %d KiB, want at most 4 MiB", allocated>>10)
 	}
 }
 
@@ -67,10 +72,13 @@ func TestTimestampSearchCancellation(t *testing.T) {
 	n.ref.Send(&Trim{Offset: 1, Done: func(int64, *protocol.Error) {}})
 	v := *n.ref.View()
 	v.DropTail()
+
 	canceled := make(chan struct{})
-	if at, found, err := v.MaxTimestamp(canceled); err != nil || !found || at.Offset != 39 {
-		t.Errorf("MaxTimestamp() = %+v, %v, %v; want offset 39", at, found, err)
-	}
+	at, found, err := v.MaxTimestamp(canceled)
+	checkEqual(t, "MaxTimestamp(): error", err, nil)
+	checkEqual(t, "MaxTimestamp(): found", found, true)
+	checkEqual(t, "MaxTimestamp(): offset", at.Offset, 39)
+
 	close(canceled)
 	for name, search := range map[string]func() (logreader.TimestampOffset, bool, error){
 		"latest": func() (logreader.TimestampOffset, bool, error) { return v.MaxTimestamp(canceled) },

@@ -14,13 +14,20 @@ func TestElectionWithSlowDisks(t *testing.T) {
 		maxTicks   int
 		writeTicks []int // write latency of each surviving node
 	}{
-		{100, []int{0, 10}}, {300, []int{0, 26}}, {300, []int{26, 0}}, {300, []int{13, 13}}, {600, []int{26, 26}},
-		{1200, []int{0, 100}},
-		{600, []int{0, 0, 26, 26}}, {600, []int{26, 0, 26, 0}}, {600, []int{13, 26, 26, 26}},
+		{writeTicks: []int{0, 10}, maxTicks: 100},
+		{writeTicks: []int{0, 26}, maxTicks: 300},
+		{writeTicks: []int{26, 0}, maxTicks: 300},
+		{writeTicks: []int{13, 13}, maxTicks: 300},
+		{writeTicks: []int{26, 26}, maxTicks: 600},
+		{writeTicks: []int{0, 100}, maxTicks: 1200},
+		{writeTicks: []int{0, 0, 26, 26}, maxTicks: 600},
+		{writeTicks: []int{26, 0, 26, 0}, maxTicks: 600},
+		{writeTicks: []int{13, 26, 26, 26}, maxTicks: 600},
 	} {
 		t.Run(fmt.Sprint(c.writeTicks), func(t *testing.T) {
 			w := newRaftGroup(t, len(c.writeTicks)+1)
 			w.runUntilIdle()
+
 			w.isolated = w.leader().id
 			var survivors slowNodes
 			for _, n := range w.nodes {
@@ -29,6 +36,7 @@ func TestElectionWithSlowDisks(t *testing.T) {
 					n.ref.Send(&NodeDown{Node: w.isolated})
 				}
 			}
+
 			round := 0
 			for ; w.leader() == nil; round++ {
 				if round > c.maxTicks {
@@ -49,11 +57,14 @@ func TestLeadershipTransferWithSlowDisks(t *testing.T) {
 			t.Run(fmt.Sprint(writeTicks, busy), func(t *testing.T) {
 				w := newThreeReplicaGroup(t)
 				w.runUntilIdle()
-				old, all, round := w.leader(), slowNodes{}, 0
+				old := w.leader()
 				term := old.actor.status.Term
+
+				var all slowNodes
 				for _, n := range w.nodes {
 					all = append(all, newSlowNode(n, writeTicks))
 				}
+				round := 0
 				pass := func() {
 					if busy {
 						old.ref.Append(&AppendRequest{
@@ -65,15 +76,20 @@ func TestLeadershipTransferWithSlowDisks(t *testing.T) {
 					all.tickAll(round)
 					round++
 				}
+
+				// Build up a backlog of writes if the leader is busy.
 				for round < 3*writeTicks {
 					pass()
 				}
+
 				old.ref.Send(&TransferLeadership{})
 				for old.actor.status.Role == raft.Leader || w.leader() == nil {
-					if pass(); round > 8*writeTicks+5 {
+					pass()
+					if round > 8*writeTicks+5 {
 						t.Fatalf("transfer did not finish in %d ticks", 5*writeTicks+5)
 					}
 				}
+
 				if now := w.leader().actor.status.Term; now != term+1 {
 					t.Errorf("got %d elections, want 1", now-term)
 				}
@@ -118,6 +134,7 @@ func (s *slowNode) completeDueWrites(round int) {
 		if len(s.submittedAt) == 0 || s.submittedAt[0]+s.writeTicks > round {
 			return
 		}
+
 		done := s.pendingWrites[0]
 		s.pendingWrites, s.submittedAt = s.pendingWrites[1:], s.submittedAt[1:]
 		done()

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"fmt"
 	"testing"
 
 	"github.com/troupe-mq/troupe/actors/replica/logreader"
@@ -14,9 +15,13 @@ func TestTailLimitSurvivesSnapshot(t *testing.T) {
 		machine: partition.New(partition.Limits{}),
 		tail:    logreader.Tail{Limit: func() int { return 10 }},
 	}
-	if c.onRestored(40); c.tail.Limit == nil || c.tail.Limit() != 10 {
-		t.Error("tail cache limit was reset")
+
+	c.onRestored(40)
+
+	if c.tail.Limit == nil {
+		t.Fatal("the tail cache has no limit after the snapshot")
 	}
+	checkEqual(t, "tail cache limit", c.tail.Limit(), 10)
 }
 
 // Consumer reads are counted by source, monitoring reads are excluded, and the status reports the
@@ -28,28 +33,30 @@ func TestReadsAreCounted(t *testing.T) {
 		n.produce(batch.Record{Value: make([]byte, size)})
 	}
 	v := n.ref.View()
+
 	counted := func(label string, memory, store uint64) {
 		t.Helper()
-		if m, s := n.metrics.TailReads.Load(), n.metrics.StoreReads.Load(); m != memory || s != store {
-			t.Errorf("%s: got %d memory reads and %d store reads, want %d and %d", label, m, s, memory, store)
-		}
+		checkEqual(t, label+": memory reads", n.metrics.TailReads.Load(), memory)
+		checkEqual(t, label+": store reads", n.metrics.StoreReads.Load(), store)
 	}
 	read := func(offset int64) {
 		t.Helper()
-		if chunks, err := v.Read(offset, logreader.Limits{
-			MaxBytes: 1, MinOne: true, Upto: v.HighWatermark,
-		}); err != nil || len(chunks) != 1 {
-			t.Fatal(len(chunks), err)
-		}
+		chunks, err := v.Read(offset, logreader.Limits{MaxBytes: 1, MinOne: true, Upto: v.HighWatermark})
+		requireEqual(t, "read error", err, nil)
+		requireEqual(t, "chunks read", len(chunks), 1)
 	}
+
 	read(0)
 	counted("the first record", 0, 1)
+
 	read(v.HighWatermark - 1)
 	counted("the last record", 1, 1)
-	if _, found, err := v.TimeAt(0); err != nil || !found {
-		t.Fatal(found, err)
-	}
+
+	_, found, err := v.TimeAt(0)
+	requireEqual(t, "TimeAt(0): error", err, nil)
+	requireEqual(t, "TimeAt(0): found", found, true)
 	counted("an observer", 1, 1)
+
 	var s Status
 	n.ref.Send(&GetStatus{Done: func(at Status) { s = at }})
 	if s.TailBytes < size || s.TailBytes > logreader.TailBytes {
@@ -63,23 +70,28 @@ func TestTailIsKeptOnlyForReaders(t *testing.T) {
 	g.runUntilIdle()
 	leader, reader := g.leader(), g.nodes[2]
 	reader.ref.RecordFollowerRead()
+
 	records := batch.Build([]batch.Record{{Value: []byte("v")}})
 	leader.ref.Append(&AppendRequest{Batches: records, Epoch: -1, Done: func(AppendResult) {}})
 	g.run()
 	g.advanceHeartbeats(tailExpiryIntervals)
 	for _, n := range g.nodes {
-		if v := n.ref.View(); v.HighWatermark != 1 || v.HasTail() != (n == leader || n == reader) {
-			t.Errorf("node %d: high watermark = %d, has a tail = %t", n.id, v.HighWatermark, v.HasTail())
-		}
+		v := n.ref.View()
+		node := fmt.Sprintf("node %d after the write", n.id)
+		checkEqual(t, node+": high watermark", v.HighWatermark, 1)
+		checkEqual(t, node+": HasTail()", v.HasTail(), n == leader || n == reader)
 	}
+
+	// The caches expire, and the record is then read from the store.
 	g.advanceHeartbeats(tailExpiryIntervals)
 	for _, n := range g.nodes {
 		v := n.ref.View()
-		if v.HasTail() || !n.ref.IsIdle() {
-			t.Errorf("node %d: has a tail = %t, idle = %t, want false and true", n.id, v.HasTail(), n.ref.IsIdle())
-		}
-		if chunks, err := v.Read(0, logreader.Limits{MinOne: true, Upto: 1}); err != nil || len(chunks) != 1 {
-			t.Errorf("node %d: read %d chunks, %v, want 1", n.id, len(chunks), err)
-		}
+		node := fmt.Sprintf("node %d after the expiry", n.id)
+		checkEqual(t, node+": HasTail()", v.HasTail(), false)
+		checkEqual(t, node+": IsIdle()", n.ref.IsIdle(), true)
+
+		chunks, err := v.Read(0, logreader.Limits{MinOne: true, Upto: 1})
+		checkEqual(t, node+": read error", err, nil)
+		checkEqual(t, node+": chunks read", len(chunks), 1)
 	}
 }

@@ -51,19 +51,22 @@ func appendOf(index uint64, data []byte) *storage.Append {
 
 func TestTracedBatchSpans(t *testing.T) {
 	tracer, seen := newRecordingTracer()
-	leader, follower :=
-		&entryTracer{tracer: tracer, raftGroup: 7, replica: 1}, &entryTracer{tracer: tracer, raftGroup: 7, replica: 2}
+	leader := &entryTracer{tracer: tracer, raftGroup: 7, replica: 1}
+	follower := &entryTracer{tracer: tracer, raftGroup: 7, replica: 2}
 	root := tracing.Context{Trace: tracing.TraceID{1}, Span: tracing.SpanID{9}}
 	request := &AppendRequest{Trace: &tracing.RequestTrace{Context: root, Name: "produce", Tracer: tracer}, sent: 1}
 	data := stagedEntry(t)
 
+	// The leader proposes the batch and attaches its trace to the append message.
 	leader.onStaged(request, 0, 1, 2)
 	leader.onProposed(11, 5, data)
 	message := &raftpb.Message{Type: raftpb.MsgApp.Enum(), Term: new(uint64(5)), Entries: appendOf(11, data[0]).Entries}
 	traces := leader.tracesForMessage(message)
-	if len(traces) != 1 || traces[0].Index != 11 || traces[0].Trace != root.Trace {
-		t.Fatalf("message traces = %v, want one for index 11", traces)
-	}
+	requireEqual(t, "traces of the message", len(traces), 1)
+	requireEqual(t, "traced index", traces[0].Index, 11)
+	requireEqual(t, "trace ID of the message", traces[0].Trace, root.Trace)
+
+	// Both replicas write and apply the entry.
 	leaderTiming := leader.timingForWrite(appendOf(11, data[0]))
 	leader.onSubmitted()
 	step := NewStep(2, transport.RaftMessage{Message: message, Traces: traces, Arrived: 20})
@@ -83,13 +86,18 @@ func TestTracedBatchSpans(t *testing.T) {
 	if got := spanNames(seen()); !slices.Equal(got, want) {
 		t.Fatalf("recorded %v, want %v", got, want)
 	}
+
 	by := map[tracing.SpanID]tracing.Span{}
 	for _, s := range seen() {
 		by[s.Span] = s
-		if s.Trace != root.Trace || s.Location.Index != 11 && s.Name != "queue" || s.Location.Offset != 0 {
-			t.Errorf("span %s has unexpected trace ID %s or location %+v", s.Name, s.Trace, s.Location)
+		checkEqual(t, "trace ID of span "+s.Name, s.Trace, root.Trace)
+		checkEqual(t, "offset of span "+s.Name, s.Location.Offset, 0)
+		if s.Name != "queue" { // A queued request has no log index yet.
+			checkEqual(t, "index of span "+s.Name, s.Location.Index, 11)
 		}
 	}
+
+	// An empty name stands for the request's span, which is not recorded here.
 	parents := map[string]string{
 		"commit":    "",
 		"replicate": "commit",
@@ -99,13 +107,20 @@ func TestTracedBatchSpans(t *testing.T) {
 	}
 	for _, s := range seen() {
 		parent, known := parents[s.Name]
-		if known && by[s.Parent].Name != parent || parent == "" && known && s.Parent != root.Span {
-			t.Errorf("parent of %s = %q, want %q", s.Name, by[s.Parent].Name, parent)
+		if !known {
+			continue
+		}
+		checkEqual(t, "parent of span "+s.Name, by[s.Parent].Name, parent)
+		if parent == "" {
+			checkEqual(t, "parent ID of span "+s.Name, s.Parent, root.Span)
 		}
 	}
-	if len(leader.entries)+len(follower.entries)+len(leader.staged) != 0 {
-		t.Error("entries still tracked after apply")
-	}
+
+	checkEqual(t, "entries tracked by the leader after apply", len(leader.entries), 0)
+	checkEqual(t, "entries tracked by the follower after apply", len(follower.entries), 0)
+	checkEqual(t, "staged requests after apply", len(leader.staged), 0)
+
+	// A fetch of the record can link to its trace.
 	v := &View{traced: leader.committed}
 	if got := v.TracedRanges(0, 1); len(got) != 1 || got[0].Context != root {
 		t.Errorf("TracedRanges(0, 1) = %v, want the root context", got)
@@ -122,8 +137,10 @@ func TestTracesEndWithTheLeadership(t *testing.T) {
 		Trace: &tracing.RequestTrace{Context: tracing.Context{Trace: tracing.TraceID{1}}, Tracer: tracer},
 	}, 0, 1, 2)
 	tr.onProposed(11, 5, stagedEntry(t))
+
 	tr.onRoleOrTermChange(raft.Status{Role: raft.Leader, Term: 5}, raft.Status{Role: raft.Follower, Term: 6})
 	tr.onApplied(11, 50)
+
 	if got := spanNames(seen()); !slices.Equal(got, []string{"queue"}) {
 		t.Errorf("spans after leadership loss = %v, want only queue", got)
 	}
@@ -138,19 +155,18 @@ func TestTracedRangesAreBounded(t *testing.T) {
 			t.Fatal("published slice was modified")
 		}
 	}
-	if len(tr.committed) != maxTracedRanges || tr.committed[maxTracedRanges-1].Base != 3*maxTracedRanges-1 {
-		t.Errorf("got %d ranges ending at %d, want the latest maxTracedRanges",
-			len(tr.committed), tr.committed[len(tr.committed)-1].Base)
-	}
+
+	requireEqual(t, "number of ranges", len(tr.committed), maxTracedRanges)
+	checkEqual(t, "base of the last range", tr.committed[maxTracedRanges-1].Base, 3*maxTracedRanges-1)
 }
 
 func TestTracingDisabled(t *testing.T) {
 	tr := newEntryTracer(Options{})
 	tr.onStaged(&AppendRequest{}, 0, 1, latency.Now())
 	tr.onMessageReceived(&Step{Message: &raftpb.Message{}, Traces: []tracing.EntryTrace{{Index: 1}}})
-	if tr.timingForWrite(appendOf(1, nil)) != nil || len(tr.entries) != 0 {
-		t.Error("entries tracked while tracing is disabled")
-	}
+
+	checkEqual(t, "timing of a write", tr.timingForWrite(appendOf(1, nil)), nil)
+	checkEqual(t, "tracked entries", len(tr.entries), 0)
 }
 
 // The replica polls a write's timing while the group commit writer sets it. Run with -race.
@@ -166,6 +182,7 @@ func TestWriteTimingConcurrentAccess(t *testing.T) {
 		},
 		Arrived: 20,
 	}))
+
 	j := groupcommit.New(memory.New(), groupcommit.Options{Fatal: func(err error) { t.Error(err) }})
 	defer j.Close()
 	at := storage.Position{Index: 10, Term: 5}
@@ -173,11 +190,14 @@ func TestWriteTimingConcurrentAccess(t *testing.T) {
 	a.State = storage.State{RaftGroup: 7, Replica: 2, Start: at, Last: storage.Position{Index: 11, Term: 5}}
 	a.Entries[0].Term = new(uint64(5))
 	j.WriteAll([]groupcommit.Write{{Append: *a, Times: follower.timingForWrite(a)}})
+
 	for deadline := polltest.Deadline(); len(seen()) == 0 && time.Now().Before(deadline); {
 		follower.onWriteDurable()
 	}
-	if got := spanNames(seen()); !slices.Equal(got, []string{"receive", "replicate", "append", "sync"}) {
-		t.Errorf("recorded %v", got)
+
+	want := []string{"receive", "replicate", "append", "sync"}
+	if got := spanNames(seen()); !slices.Equal(got, want) {
+		t.Errorf("recorded %v, want %v", got, want)
 	}
 }
 
@@ -191,12 +211,15 @@ func TestTraceContinuesAfterRequestTimeout(t *testing.T) {
 		defer mu.Unlock()
 		all = append(all, s)
 	})
+
 	traced := &tracing.RequestTrace{
 		Context: tracing.Context{Trace: tracing.TraceID{1}, Span: tracing.SpanID{9}},
 		Name:    "produce",
 		Tracer:  tracer,
 	}
-	leader, data := &entryTracer{tracer: tracer, raftGroup: 7, replica: 1}, stagedEntry(t)
+	leader := &entryTracer{tracer: tracer, raftGroup: 7, replica: 1}
+	data := stagedEntry(t)
+
 	var wg sync.WaitGroup
 	wg.Go(func() { traced.End(1000, "REQUEST_TIMED_OUT") })
 	leader.onStaged(&AppendRequest{Trace: traced}, 0, 1, 2)
@@ -205,10 +228,15 @@ func TestTraceContinuesAfterRequestTimeout(t *testing.T) {
 	proposed := latency.Now()
 	wg.Wait()
 	leader.onApplied(11, proposed+1)
+
 	for _, want := range []string{"response", "produce", "commit"} {
 		at := slices.IndexFunc(all, func(s tracing.Span) bool { return s.Name == want })
-		if at < 0 || want == "commit" && (all[at].Begin < 2 || all[at].Begin > proposed) {
-			t.Errorf("span %s is missing or has the wrong start time: %+v", want, all)
+		if at < 0 {
+			t.Errorf("recorded %v, want a %s span", spanNames(all), want)
+			continue
+		}
+		if begin := all[at].Begin; want == "commit" && (begin < 2 || begin > proposed) {
+			t.Errorf("the commit span begins at %d, want 2 to %d", begin, proposed)
 		}
 	}
 }

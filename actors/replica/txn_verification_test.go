@@ -81,6 +81,16 @@ func (f *txnFixture) endTxn(producer int64, epoch int16, commit bool) (got *prot
 	return got
 }
 
+// mustEndTxn is like endTxn, but ends the test if the marker is rejected.
+func (f *txnFixture) mustEndTxn(producer int64, epoch int16, commit bool) {
+	f.t.Helper()
+	if err := f.endTxn(producer, epoch, commit); err != nil {
+		f.t.Fatalf("marker of producer %d with epoch %d: %v", producer, epoch, err)
+	}
+}
+
+// expectResponses checks the responses since its last call. Each has the form "producer/sequence",
+// followed by "at offset" or the name of an error.
 func (f *txnFixture) expectResponses(want ...string) {
 	f.t.Helper()
 	if !slices.Equal(f.responses, want) {
@@ -92,6 +102,7 @@ func (f *txnFixture) expectResponses(want ...string) {
 // Verification delays only the batches of its own producer, and only until the transaction is open.
 func TestFirstTxnBatchWaitsForVerification(t *testing.T) {
 	n := newTxnFixture(t)
+
 	n.sendBatch(1, 0, false)
 	n.sendBatch(1, 1, false)
 	n.produce(batch.Record{Value: []byte("plain")})
@@ -101,16 +112,19 @@ func TestFirstTxnBatchWaitsForVerification(t *testing.T) {
 	if len(n.pending) != 2 {
 		t.Fatalf("got %d coordinator requests, want 2", len(n.pending))
 	}
+
 	n.respondAsCoordinator(nil)
 	n.expectResponses("1/0 at 1", "1/1 at 2", "1/2 at 3")
+
 	n.respondAsCoordinator(nil)
 	n.sendBatch(1, 3, false)
 	n.sendBatch(1, 2, false)
 	n.expectResponses("2/0 at 4", "1/3 at 5", "1/2 at 3")
-	if v := n.ref.View(); len(n.pending) != 0 || v.LastStable != 1 || v.HighWatermark != 6 {
-		t.Fatalf("got %d pending requests, LSO %d, high watermark %d; want 0, 1, 6",
-			len(n.pending), v.LastStable, v.HighWatermark)
-	}
+
+	v := n.ref.View()
+	checkEqual(t, "pending coordinator requests", len(n.pending), 0)
+	checkEqual(t, "last stable offset", v.LastStable, 1)
+	checkEqual(t, "high watermark", v.HighWatermark, 6)
 }
 
 // A response is discarded if a marker arrived first, because it may refer to the previous
@@ -118,11 +132,11 @@ func TestFirstTxnBatchWaitsForVerification(t *testing.T) {
 func TestMarkerRestartsVerification(t *testing.T) {
 	n := newTxnFixture(t)
 	n.sendBatch(1, 0, false)
-	if err := n.endTxn(1, 0, false); err != nil {
-		t.Fatal(err)
-	}
+	n.mustEndTxn(1, 0, false)
+
 	n.respondAsCoordinator(nil)
 	n.expectResponses()
+
 	n.respondAsCoordinator(kerr.InvalidTxnState)
 	n.expectResponses("1/0 " + kerr.InvalidTxnState.Message)
 	if v := n.ref.View(); v.LastStable != v.HighWatermark {
@@ -135,14 +149,13 @@ func TestMarkerRestartsVerification(t *testing.T) {
 func TestMarkerRejectsPendingV1Batch(t *testing.T) {
 	n := newTxnFixture(t)
 	n.sendBatch(1, 0, true)
-	if err := n.endTxn(1, 0, false); err != nil {
-		t.Fatal(err)
-	}
+	n.mustEndTxn(1, 0, false)
+
 	n.respondAsCoordinator(nil)
 	n.expectResponses("1/0 " + kerr.TransactionAbortable.Message)
-	if v := n.ref.View(); len(n.pending) != 0 || v.LastStable != v.HighWatermark {
-		t.Fatalf("got %d pending requests and LSO %d, want 0 and %d", len(n.pending), v.LastStable, v.HighWatermark)
-	}
+	v := n.ref.View()
+	checkEqual(t, "pending coordinator requests", len(n.pending), 0)
+	checkEqual(t, "last stable offset", v.LastStable, v.HighWatermark)
 }
 
 // A batch may arrive before the previous transaction's marker. The coordinator responds after the
@@ -154,14 +167,12 @@ func TestNextTxnWaitsForMarker(t *testing.T) {
 	n.sendBatchWithEpoch(1, 1, 0, false)
 	n.sendBatchWithEpoch(1, 1, 1, false)
 	n.expectResponses("1/0 at 0")
-	if err := n.endTxn(1, 1, true); err != nil {
-		t.Fatal(err)
-	}
+
+	n.mustEndTxn(1, 1, true)
 	n.respondAsCoordinator(nil)
 	n.expectResponses("1/0 at 2", "1/1 at 3")
-	if len(n.pending) != 0 {
-		t.Fatal("unexpected second coordinator request")
-	}
+	requireEqual(t, "further coordinator requests", len(n.pending), 0)
+
 	n.sendBatchWithEpoch(1, 2, 0, false)
 	n.respondAsCoordinator(kerr.ConcurrentTransactions) // the marker is delayed
 	n.expectResponses("1/0 " + kerr.NotEnoughReplicas.Message)
@@ -174,23 +185,22 @@ func TestStaleAndRedundantMarkersNotWritten(t *testing.T) {
 	n.sendBatch(1, 0, false)
 	n.respondAsCoordinator(nil)
 	n.expectResponses("1/0 at 0")
+
 	var got *protocol.Error
 	end := &EndTransaction{
 		Marker: batch.Marker{ProducerID: 1},
 		Epoch:  n.ref.View().Epoch - 1,
 		Done:   func(err *protocol.Error) { got = err },
 	}
-	if n.ref.Send(end); got == nil || got.Kafka != kerr.NotLeaderForPartition || n.ref.View().HighWatermark != 1 {
-		t.Fatalf("stale marker: got %v, want NOT_LEADER_OR_FOLLOWER and no append", got)
-	}
-	for _, producer := range []int64{1, 1, 2} { // The unknown producer uses transaction version 2.
-		if err := n.endTxn(producer, int16(producer-1), false); err != nil {
-			t.Fatal(err)
-		}
-	}
-	if hw := n.ref.View().HighWatermark; hw != 2 {
-		t.Fatalf("%d records and markers, want one each", hw)
-	}
+	n.ref.Send(end)
+	checkKafkaError(t, "stale marker", got, kerr.NotLeaderForPartition)
+	requireEqual(t, "high watermark after the stale marker", n.ref.View().HighWatermark, 1)
+
+	// Only the first of these markers ends an open transaction.
+	n.mustEndTxn(1, 0, false)
+	n.mustEndTxn(1, 0, false)
+	n.mustEndTxn(2, 1, false) // The unknown producer uses transaction version 2.
+	checkEqual(t, "high watermark after one record and one marker", n.ref.View().HighWatermark, 2)
 }
 
 // A coordinator error fails all of the producer's queued batches with a Produce error code. Later
@@ -198,18 +208,23 @@ func TestStaleAndRedundantMarkersNotWritten(t *testing.T) {
 func TestVerificationFailureRejectsQueuedBatches(t *testing.T) {
 	n := newTxnFixture(t)
 	n.seedLog()
+
 	for _, err := range []*kerr.Error{kerr.ConcurrentTransactions, kerr.CoordinatorLoadInProgress} {
 		n.sendBatch(1, 5, true)
 		n.sendBatch(1, 6, true)
 		n.respondAsCoordinator(err)
 		n.expectResponses("1/5 "+kerr.NotEnoughReplicas.Message, "1/6 "+kerr.NotEnoughReplicas.Message)
 	}
+
+	// A later batch is rejected until the failed batches are sent again.
 	n.sendBatch(1, 7, true)
 	n.expectResponses("1/7 " + kerr.OutOfOrderSequenceNumber.Message)
 	n.sendBatch(1, 5, true)
 	n.respondAsCoordinator(nil)
 	n.sendBatch(1, 6, true)
 	n.expectResponses("1/5 at 1", "1/6 at 2")
+
+	// The same applies after a permanent error.
 	n.sendBatch(2, 0, false)
 	n.respondAsCoordinator(kerr.ProducerFenced)
 	n.expectResponses("2/0 " + kerr.InvalidProducerEpoch.Message)
@@ -225,6 +240,7 @@ func TestNewProducerEpochVerifiedSeparately(t *testing.T) {
 	n.sendBatchWithEpoch(1, 0, 4, true)
 	n.sendBatchWithEpoch(1, 1, 0, true)
 	n.sendBatchWithEpoch(1, 1, 1, true)
+
 	n.respondAsCoordinator(kerr.ProducerFenced)
 	n.expectResponses("1/3 "+kerr.InvalidProducerEpoch.Message, "1/4 "+kerr.InvalidProducerEpoch.Message)
 	n.respondAsCoordinator(nil)
@@ -239,6 +255,7 @@ func TestSpoofedProducerIDDoesNotAffectOwner(t *testing.T) {
 	n.sendBatch(1, 0, true)
 	n.transactionalID = "producer"
 	n.sendBatch(1, 5, true)
+
 	n.respondAsCoordinator(kerr.InvalidProducerIDMapping)
 	n.expectResponses("1/0 " + kerr.InvalidProducerIDMapping.Message)
 	n.respondAsCoordinator(nil)
@@ -252,9 +269,11 @@ func TestOpenTxnRejectsSpoofedProducer(t *testing.T) {
 		n.transactionalID = "producer"
 		n.sendBatch(1, 0, verify)
 		n.respondAsCoordinator(nil)
+
 		n.transactionalID = "impostor"
 		n.sendBatch(1, 1, verify)
 		n.expectResponses("1/0 at 0")
+
 		n.transactionalID = "producer"
 		n.sendBatch(1, 1, verify)
 		n.expectResponses("1/1 at 1")
@@ -270,11 +289,13 @@ func TestNewLeaderVerifiesTxnOwnerOnce(t *testing.T) {
 	n.transactionalID = "producer"
 	n.sendBatch(1, 0, false)
 	n.respondAsCoordinator(nil)
+
 	n.restart()
 	n.sendBatch(1, 1, false)
 	n.sendBatch(1, 2, false)
 	n.sendBatch(1, 0, false)
 	n.expectResponses("1/0 at 0")
+
 	n.respondAsCoordinator(nil)
 	n.sendBatch(1, 3, false)
 	n.expectResponses("1/0 at 0", "1/1 at 1", "1/2 at 2", "1/3 at 3")
@@ -288,8 +309,11 @@ func TestPendingVerificationFailsOnStop(t *testing.T) {
 	n := newTxnFixture(t)
 	n.sendBatch(1, 0, false)
 	n.sendBatch(1, 1, false)
+
 	n.actor.Stopped()
 	n.expectResponses("1/0 "+kerr.NotLeaderForPartition.Message, "1/1 "+kerr.NotLeaderForPartition.Message)
+
+	// The response to the stopped replica's request must not release the new replica's batch.
 	late := n.pending[0]
 	n.pending = nil
 	n.restart()
@@ -304,38 +328,42 @@ func TestPendingVerificationFailsOnStop(t *testing.T) {
 // overlap the result.
 func TestReadCommitted(t *testing.T) {
 	n := newTxnFixture(t)
+
 	transaction := func(producer int64, sequence int32) {
 		n.sendBatch(producer, sequence, false)
 		n.respondAsCoordinator(nil)
 	}
+
 	transaction(1, 0) // 0, aborted by 2
 	transaction(2, 0) // 1, committed by 3
-	if err := n.endTxn(1, 1, false); err != nil {
-		t.Fatal(err)
-	}
-	if err := n.endTxn(2, 0, true); err != nil {
-		t.Fatal(err)
-	}
+	n.mustEndTxn(1, 1, false)
+	n.mustEndTxn(2, 0, true)
 	n.produce(batch.Record{Value: []byte("plain")}) // 4
 	transaction(3, 0)                               // 5, open
+
 	read := func(offset int64) (next int64, aborted []partition.Aborted) {
 		t.Helper()
 		v := n.ref.View()
 		chunks, aborted, err := v.ReadCommitted(offset,
 			logreader.Limits{MaxBytes: 1 << 20, MinOne: true, Upto: v.LastStable})
-		if err != nil || len(chunks) == 0 {
-			t.Fatal(err, len(chunks))
+		requireEqual(t, "ReadCommitted error", err, nil)
+		if len(chunks) == 0 {
+			t.Fatalf("read at offset %d: got no chunks, want at least one", offset)
 		}
 		return logreader.ForEachBatch(chunks, func(batch.Batch) {}), aborted
 	}
-	for range 2 {
-		if next, aborted := read(0); next != 5 || len(aborted) != 1 || aborted[0].ProducerID != 1 ||
-			aborted[0].First != 0 {
-			t.Fatalf("up to %d, aborted %+v", next, aborted)
-		}
-		if next, aborted := read(3); next != 5 || len(aborted) != 0 {
-			t.Fatalf("after the marker: next offset %d, aborted %+v; want 5 and none", next, aborted)
-		}
+
+	for _, when := range []string{"before a restart", "after a restart"} {
+		next, aborted := read(0)
+		requireEqual(t, when+": next offset", next, 5)
+		requireEqual(t, when+": aborted transactions", len(aborted), 1)
+		requireEqual(t, when+": aborted producer", aborted[0].ProducerID, 1)
+		requireEqual(t, when+": first aborted offset", aborted[0].First, 0)
+
+		next, aborted = read(3)
+		requireEqual(t, when+": next offset of a read after the marker", next, 5)
+		requireEqual(t, when+": aborted transactions after the marker", len(aborted), 0)
+
 		n.restart()
 	}
 }
@@ -343,30 +371,35 @@ func TestReadCommitted(t *testing.T) {
 // Results are unchanged when old entries are evicted from the aborted transaction index.
 func TestReadCommittedWithPartialAbortedIndex(t *testing.T) {
 	n := newTxnFixture(t)
+
+	// Interleave committed and aborted transactions of several producers.
 	sequence := [4]int32{}
 	for i := range 60 {
 		producer := 1 + i*i%3
-		if n.sendBatch(int64(producer), sequence[producer], false); len(n.pending) > 0 {
+		n.sendBatch(int64(producer), sequence[producer], false)
+		if len(n.pending) > 0 {
 			n.respondAsCoordinator(nil)
 		}
 		sequence[producer]++
 		if i%4 == 3 {
-			if err := n.endTxn(int64(1+i%3), 0, i%8 == 3); err != nil {
-				t.Fatal(err)
-			}
+			n.mustEndTxn(int64(1+i%3), 0, i%8 == 3)
 		}
 	}
+
 	full := n.ref.View()
 	all := full.Source().Aborted
 	if len(all) < 5 {
-		t.Fatalf("only %d transactions were aborted", len(all))
+		t.Fatalf("got %d aborted transactions, want at least 5", len(all))
 	}
+
+	// seen returns the offsets that a read_committed consumer delivers from one fetch.
 	seen := func(v View, offset int64) (all []int64) {
 		chunks, aborted, err := v.ReadCommitted(offset,
 			logreader.Limits{MaxBytes: 300, MinOne: true, Upto: v.LastStable})
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		slices.SortFunc(aborted, func(a, b partition.Aborted) int { return int(a.First - b.First) })
 		hidden := map[int64]bool{}
 		logreader.ForEachBatch(chunks, func(b batch.Batch) {
@@ -381,6 +414,7 @@ func TestReadCommittedWithPartialAbortedIndex(t *testing.T) {
 		})
 		return all
 	}
+
 	for evicted := range all {
 		partial, src := *full, full.Source()
 		src.Aborted = all[evicted:]
@@ -399,13 +433,8 @@ func TestMarkerWithOldProducerEpochRejected(t *testing.T) {
 	n := newTxnFixture(t)
 	n.sendBatch(1, 0, false)
 	n.respondAsCoordinator(nil)
-	if err := n.endTxn(1, 1, true); err != nil {
-		t.Fatal(err)
-	}
-	if err := n.endTxn(1, 1, true); err != nil {
-		t.Fatalf("duplicate marker: %v", err)
-	}
-	if err := n.endTxn(1, 0, true); err == nil || err.Kafka != kerr.InvalidProducerEpoch {
-		t.Fatalf("old epoch: got %v, want INVALID_PRODUCER_EPOCH", err)
-	}
+	n.mustEndTxn(1, 1, true)
+
+	checkEqual(t, "error of a duplicate marker", n.endTxn(1, 1, true), nil)
+	checkKafkaError(t, "marker with an old epoch", n.endTxn(1, 0, true), kerr.InvalidProducerEpoch)
 }

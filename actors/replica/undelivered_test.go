@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"fmt"
 	"go/ast"
 	"go/parser"
 	"go/token"
@@ -80,18 +81,23 @@ func TestRequestBuildersCoverAllTypes(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		ast.Inspect(f, func(n ast.Node) bool {
 			spec, ok := n.(*ast.TypeSpec)
 			if !ok {
 				return true
 			}
-			if s, ok := spec.Type.(*ast.StructType); ok {
-				for _, field := range s.Fields.List {
-					_, function := field.Type.(*ast.FuncType)
-					if _, known := requestBuilders[spec.Name.Name]; function && len(field.Names) > 0 &&
-						field.Names[0].Name == "Done" && !known {
-						t.Errorf("request type %s is untested: add it to requestBuilders", spec.Name.Name)
-					}
+			s, ok := spec.Type.(*ast.StructType)
+			if !ok {
+				return true
+			}
+
+			_, isKnown := requestBuilders[spec.Name.Name]
+			for _, field := range s.Fields.List {
+				_, isFunction := field.Type.(*ast.FuncType)
+				isCallback := isFunction && len(field.Names) > 0 && field.Names[0].Name == "Done"
+				if isCallback && !isKnown {
+					t.Errorf("request type %s is untested: add it to requestBuilders", spec.Name.Name)
 				}
 			}
 			return true
@@ -103,26 +109,31 @@ func TestRequestBuildersCoverAllTypes(t *testing.T) {
 func TestRequestsCompleteOnceDuringStop(t *testing.T) {
 	system := actors.NewSystem(actors.Options{Fatal: func(_ string, cause any, _ []byte) { t.Error(cause) }})
 	defer system.Shutdown()
+
 	var mu sync.Mutex // guards names and counts
 	var names []string
 	var counts []*atomic.Int64
+
 	for round := range 30 {
 		n := newSingleNode(t)
 		address, err := system.Spawn("replica", n.actor)
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		sendAll := func() {
 			mu.Lock()
 			defer mu.Unlock()
 			for name, build := range requestBuilders {
 				if build != nil {
 					count := new(atomic.Int64)
-					names, counts = append(names, name), append(counts, count)
+					names = append(names, name)
+					counts = append(counts, count)
 					address.Send(build(func() { count.Add(1) }))
 				}
 			}
 		}
+
 		n.ref.send = address.Send
 		sendAll()
 		done := make(chan struct{})
@@ -136,17 +147,19 @@ func TestRequestsCompleteOnceDuringStop(t *testing.T) {
 		wg.Wait()
 		sendAll()
 	}
+
 	firstIncomplete := func() string {
 		for i, c := range counts {
 			if n := c.Load(); n != 1 {
-				return names[i]
+				return fmt.Sprintf("%s completed %d times", names[i], n)
 			}
 		}
 		return ""
 	}
+
 	for deadline := polltest.Deadline(); firstIncomplete() != ""; <-time.After(time.Millisecond) {
 		if time.Now().After(deadline) {
-			t.Fatalf("%s did not complete exactly once", firstIncomplete())
+			t.Fatalf("%s, want once", firstIncomplete())
 		}
 	}
 }
@@ -155,7 +168,10 @@ func TestRequestsCompleteOnceDuringStop(t *testing.T) {
 func TestCommandFailsOnStoppedReplica(t *testing.T) {
 	var got []CommandResult
 	actors.NotifyUndelivered(&Command{Done: func(r CommandResult) { got = append(got, r) }})
-	if len(got) != 1 || got[0].Failed == nil || got[0].Proposed {
-		t.Fatalf("%+v", got)
+
+	requireEqual(t, "responses", len(got), 1)
+	if got[0].Failed == nil {
+		t.Errorf("got result %+v, want a failure", got[0])
 	}
+	checkEqual(t, "Proposed", got[0].Proposed, false)
 }

@@ -22,13 +22,17 @@ func TestUnknownReplicasAreRoutable(t *testing.T) {
 			t.Errorf("replica %d is on node %d, want %d", r, got, node)
 		}
 	}
+
 	want(7, noNode)
 	receive(7, 30)
 	receive(1, 99) // metadata takes precedence for members
 	want(7, 30)
 	want(1, 10)
+
 	receive(7, 40) // the sender moved
 	want(7, 40)
+
+	// New members replace both the old members and the recorded senders.
 	a.onMembersChanged(&MembersChanged{Members: Members{{Replica: 7, Node: 50}}})
 	want(7, 50)
 	want(1, noNode)
