@@ -2,7 +2,6 @@ package e2e
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -17,8 +16,8 @@ import (
 	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
-// A salvaged node rejoins its cluster with its unreplicated partition. Its peers rebuild the metadata and
-// the replicated partition, including the corrupt record.
+// A salvaged node rejoins its cluster with its unreplicated partition. Its peers rebuild the
+// metadata and the replicated partition, including the corrupt record.
 func TestSalvageNeverOverridesHealthyReplica(t *testing.T) {
 	longtest.Require(t)
 	t.Parallel()
@@ -28,7 +27,10 @@ func TestSalvageNeverOverridesHealthyReplica(t *testing.T) {
 	c.CreateTopicAt("single", []int32{3})
 	c.CreateTopicAt("triple", []int32{3, 1, 2})
 	c.CreateTopicAt("corrupt-command", []int32{1})
-	ctx, producer, n := polltest.Context(t), c.Client(noCompression), c.Node(3)
+
+	ctx := polltest.Context(t)
+	producer := c.Client(noCompression)
+	n := c.Node(3)
 	for i := range 6 {
 		topic := []string{"single", "triple"}[i%2]
 		r := &kgo.Record{Topic: topic, Key: []byte("k"), Value: fmt.Appendf(nil, "%s record %-200d", topic, i/2)}
@@ -37,35 +39,67 @@ func TestSalvageNeverOverridesHealthyReplica(t *testing.T) {
 		}
 	}
 	waitForOffsets(t, n, "triple", "[0 1 2]")
+
+	// Corrupt one record of each topic, and a metadata command.
 	n.Stop()
 	n.FlipAt("single record 1")
 	n.FlipAt("triple record 1")
 	n.FlipAt("corrupt-") // Salvage would correct a single bit in the metadata.
 	n.FlipAt("-command")
+
 	bin, err := cluster.Binary()
-	if err := errors.Join(err, os.Rename(n.Data(), n.Data()+".corrupt")); err != nil {
+	if err != nil {
 		t.Fatal(err)
 	}
-	for _, step := range []struct {
-		flags, output   string
-		succeeds, wrote bool
+	corruptDir := n.Data() + ".corrupt"
+	if err := os.Rename(n.Data(), corruptDir); err != nil {
+		t.Fatal(err)
+	}
+
+	// Salvage writes only after both risks are accepted, and only into an empty directory.
+	steps := []struct {
+		name        string
+		flags       string
+		wantOutput  string
+		wantSuccess bool
+		wantStore   bool
 	}{
-		{"--dry-run", "  __meta\n  triple-0\n\nLost:\n  single-0: offsets 1 to 1\n\n", true, false},
-		{"--accept-data-loss", "rerun with --accept-stale-state", false, false},
-		{"--accept-stale-state --yes", "no confirmation", false, false},
-		{"--accept-stale-state --accept-data-loss", "Wrote and verified", true, true},
-		{"--accept-stale-state --accept-data-loss", "is not empty", false, true},
-	} {
-		args := append([]string{"salvage", "--dir", n.Data() + ".corrupt", "--to", n.Data()}, strings.Fields(step.flags)...)
+		{
+			name: "dry run", flags: "--dry-run",
+			wantOutput: "  __meta\n  triple-0\n\nLost:\n  single-0: offsets 1 to 1\n\n", wantSuccess: true,
+		},
+		{name: "stale state not accepted", flags: "--accept-data-loss", wantOutput: "rerun with --accept-stale-state"},
+		{name: "data loss not accepted", flags: "--accept-stale-state --yes", wantOutput: "no confirmation"},
+		{
+			name: "both accepted", flags: "--accept-stale-state --accept-data-loss",
+			wantOutput: "Wrote and verified", wantSuccess: true, wantStore: true,
+		},
+		{
+			name: "repeated", flags: "--accept-stale-state --accept-data-loss",
+			wantOutput: "is not empty", wantStore: true,
+		},
+	}
+	for _, step := range steps {
+		args := append([]string{"salvage", "--dir", corruptDir, "--to", n.Data()}, strings.Fields(step.flags)...)
 		out, err := exec.CommandContext(ctx, bin, args...).CombinedOutput()
+
+		if !strings.Contains(string(out), step.wantOutput) {
+			t.Fatalf("%s: got error %v and output:\n%s\nwant it to contain %q", step.name, err, out, step.wantOutput)
+		}
+		if succeeded := err == nil; succeeded != step.wantSuccess {
+			t.Fatalf("%s: got error %v, want success: %t; output:\n%s", step.name, err, step.wantSuccess, out)
+		}
+
 		_, statErr := os.Stat(filepath.Join(n.Data(), "store"))
+		if hasStore := statErr == nil; hasStore != step.wantStore {
+			t.Fatalf("%s: the new store exists: %t, want %t; output:\n%s", step.name, hasStore, step.wantStore, out)
+		}
 		if _, err := os.Stat(n.Data()); step.flags == "--dry-run" && err == nil {
 			t.Fatal("the dry run created the new directory")
 		}
-		if !strings.Contains(string(out), step.output) || step.succeeds != (err == nil) || step.wrote != (statErr == nil) {
-			t.Fatalf("%+v: got %v, %v:\n%s", step, err, statErr, out)
-		}
 	}
+
+	// Only the unreplicated partition loses its corrupt record.
 	n.Restart()
 	waitForOffsets(t, n, "single", "[0 2]")
 	for _, member := range c.Nodes {
@@ -81,8 +115,9 @@ func waitForOffsets(t *testing.T, n *cluster.Node, topic, want string) {
 		fetched, _ := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{}, &resp, kgo.DefaultDecompressor(), nil)
 		var offsets []int64
 		fetched.EachRecord(func(r *kgo.Record) { offsets = append(offsets, r.Offset) })
+
 		if fmt.Sprint(offsets) != want {
-			return fmt.Errorf("node %d: got %v, %v", n.ID, offsets, err)
+			return fmt.Errorf("node %d: got offsets %v (fetch error: %v), want %s", n.ID, offsets, err, want)
 		}
 		return nil
 	})

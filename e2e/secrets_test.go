@@ -94,6 +94,7 @@ func writeConfigWithSecrets(
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	issue := func() (chain, key string) {
 		t.Helper()
 		c, k, err := a.Issue(certs.Request{
@@ -107,6 +108,7 @@ func writeConfigWithSecrets(
 		keys = append(keys, strings.Split(string(k), "\n")[1])
 		return string(c), string(k)
 	}
+
 	write := func(name, text string) string {
 		t.Helper()
 		path := filepath.Join(dir, name)
@@ -115,33 +117,51 @@ func writeConfigWithSecrets(
 		}
 		return path
 	}
+
 	const jaas = `org.apache.kafka.common.security.plain.PlainLoginModule required user_%s="` + secretMarker + `";`
 	authority, _ := a.PEM()
 	chain, key := issue()
 	listenersChain, listenersKey := issue()
 	peersChain, peersKey := issue()
 	all := map[string]string{
-		"admin.token": secretMarker + "-token", configdef.TokenSecret: secretMarker + "-key",
-		"sasl.enabled.mechanisms": "PLAIN,SCRAM-SHA-256,OAUTHBEARER", "connection.failed.authentication.delay.ms": "0",
-		"sasl.jaas.config": fmt.Sprintf(jaas, "dave"),
+		"admin.token":         secretMarker + "-token",
+		configdef.TokenSecret: secretMarker + "-key",
+
+		"sasl.enabled.mechanisms":         "PLAIN,SCRAM-SHA-256,OAUTHBEARER",
+		"sasl.jaas.config":                fmt.Sprintf(jaas, "dave"),
+		"sasl.plain.users.file":           write("users", "bob:"+secretMarker+"\n"),
+		"sasl.scram.bootstrap.users.file": write("first", "root:"+secretMarker+"\n"),
+
 		"listener.name.sasl_plaintext.plain.sasl.jaas.config": fmt.Sprintf(jaas, "alice"),
-		"sasl.plain.users.file":                               write("users", "bob:"+secretMarker+"\n"),
-		"sasl.scram.bootstrap.users.file":                     write("first", "root:"+secretMarker+"\n"),
-		"ssl.keystore.type":                                   "PEM", "ssl.keystore.certificate.chain": chain,
-		"ssl.keystore.key":      key,
-		"ssl.keystore.password": secretMarker, "ssl.key.password": secretMarker,
+		"connection.failed.authentication.delay.ms":           "0",
+
+		"ssl.keystore.type":              "PEM",
+		"ssl.keystore.certificate.chain": chain,
+		"ssl.keystore.key":               key,
+		"ssl.keystore.password":          secretMarker,
+		"ssl.key.password":               secretMarker,
+
 		"listener.name.ssl.ssl.keystore.certificate.chain": listenersChain,
 		"listener.name.ssl.ssl.keystore.key":               listenersKey,
 		"listener.name.ssl.ssl.key.password":               secretMarker,
-		"peer.tls.certificate":                             write("peer.pem", peersKey+peersChain),
-		"peer.tls.ca":                                      write("ca.crt", string(authority)),
-		"authorizer.class.name":                            configdef.StandardAuthorizer,
-		"super.users":                                      "User:ANONYMOUS;User:alice",
-		"audit.log":                                        filepath.Join(dir, "audit"),
-		"audit.allowed.operations":                         "all", "log.level": "debug",
-		"otlp.endpoint": collector, "otlp.protocol": "http", "otlp.metrics.interval": "100ms", "trace.ratio": "1",
+
+		"peer.tls.certificate": write("peer.pem", peersKey+peersChain),
+		"peer.tls.ca":          write("ca.crt", string(authority)),
+
+		"authorizer.class.name": configdef.StandardAuthorizer,
+		"super.users":           "User:ANONYMOUS;User:alice",
+
+		// Enable every output that could expose a secret.
+		"audit.log":                filepath.Join(dir, "audit"),
+		"audit.allowed.operations": "all",
+		"log.level":                "debug",
+		"otlp.endpoint":            collector,
+		"otlp.protocol":            "http",
+		"otlp.metrics.interval":    "100ms",
+		"trace.ratio":              "1",
 	}
 	maps.Copy(all, tokens.Settings())
+
 	text, err := yaml.Marshal(all)
 	if err != nil {
 		t.Fatal(err)
@@ -186,10 +206,11 @@ func usePasswords(t *testing.T, d saslListener, output *capturedOutput) {
 	t.Helper()
 	d.mustAuthenticate(t, scram.Auth{User: "root", Pass: secretMarker}.AsSha256Mechanism())
 	bob := d.mustAuthenticate(t, plain.Auth{User: "bob", Pass: secretMarker}.AsMechanism())
-	if _, err := bob.CreateTopic(polltest.Context(t), 1, 1, nil, "bobs"); !errors.Is(err,
-		kerr.TopicAuthorizationFailed) {
+	_, err := bob.CreateTopic(polltest.Context(t), 1, 1, nil, "bobs")
+	if !errors.Is(err, kerr.TopicAuthorizationFailed) {
 		t.Errorf("create topic without ACLs: got %v, want TOPIC_AUTHORIZATION_FAILED", err)
 	}
+
 	for _, user := range []string{"root", "mallory"} {
 		output.add("authentication error",
 			d.mustReject(t, plain.Auth{User: user, Pass: secretMarker + "-wrong"}.AsMechanism()))
@@ -202,8 +223,10 @@ func usePasswords(t *testing.T, d saslListener, output *capturedOutput) {
 // signatures, which are the secret parts.
 func useBearers(t *testing.T, d saslListener, output *capturedOutput, tokens *oauthserver.Issuer) []string {
 	t.Helper()
-	right, other := strings.Split(tokens.Token("erin"), "."), strings.Split(tokens.Token("frank"), ".")
+	right := strings.Split(tokens.Token("erin"), ".")
+	other := strings.Split(tokens.Token("frank"), ".")
 	d.mustAuthenticate(t, oauth.Auth{Token: strings.Join(right, ".")}.AsMechanism())
+
 	for _, wrong := range []string{right[0] + "." + right[1] + "." + other[2], secretMarker} {
 		output.add("authentication error", d.mustReject(t, oauth.Auth{Token: wrong}.AsMechanism()))
 	}
@@ -214,20 +237,22 @@ func useBearers(t *testing.T, d saslListener, output *capturedOutput, tokens *oa
 // active so that later checks can detect leaks.
 func useDelegation(t *testing.T, d saslListener, output *capturedOutput) kadm.DelegationToken {
 	t.Helper()
-	ctx, alice := polltest.Context(t),
-		d.mustAuthenticate(t, plain.Auth{User: "alice", Pass: secretMarker}.AsMechanism())
+	ctx := polltest.Context(t)
+	alice := d.mustAuthenticate(t, plain.Auth{User: "alice", Pass: secretMarker}.AsMechanism())
 	token, err := alice.CreateDelegationToken(ctx, kadm.CreateDelegationToken{MaxLifetime: time.Hour})
 	if err != nil {
-		t.Fatal(err)
+		t.Fatalf("create delegation token: %v", err)
 	}
+
 	password := base64.StdEncoding.EncodeToString(token.HMAC)
 	d.mustAuthenticate(t, scram.Auth{User: token.TokenID, Pass: password, IsToken: true}.AsSha256Mechanism())
 	output.add("authentication error", d.mustReject(t, plain.Auth{User: token.TokenID, Pass: password}.AsMechanism()))
+
 	if _, err := alice.DescribeDelegationTokens(ctx); err != nil {
-		t.Error(err)
+		t.Errorf("describe delegation tokens: %v", err)
 	}
 	if _, err := alice.RenewDelegationToken(ctx, token.HMAC, time.Hour); err != nil {
-		t.Error(err)
+		t.Errorf("renew delegation token: %v", err)
 	}
 	return token
 }
@@ -237,10 +262,10 @@ func useDelegation(t *testing.T, d saslListener, output *capturedOutput) kadm.De
 func useHTTP(t *testing.T, n *cluster.Node, output *capturedOutput) string {
 	t.Helper()
 	basic := base64.StdEncoding.EncodeToString([]byte("root:" + secretMarker))
-	for authorization, code := range map[string]int{
-		"Basic " + basic:                    403,
-		"Bearer " + secretMarker + "-token": 200,
-		"Bearer " + secretMarker:            401,
+	for authorization, wantStatus := range map[string]int{
+		"Basic " + basic:                    http.StatusForbidden,
+		"Bearer " + secretMarker + "-token": http.StatusOK,
+		"Bearer " + secretMarker:            http.StatusUnauthorized,
 	} {
 		r, err := http.NewRequestWithContext(polltest.Context(t), http.MethodGet,
 			"http://"+n.MetricsAddr()+"/admin/node", nil)
@@ -252,16 +277,19 @@ func useHTTP(t *testing.T, n *cluster.Node, output *capturedOutput) string {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		body, err := io.ReadAll(resp.Body)
-		if err := errors.Join(err, resp.Body.Close()); err != nil || resp.StatusCode != code {
-			t.Errorf("%s: got status %s, want %d: %v", authorization, resp.Status, code, err)
+		if err := errors.Join(err, resp.Body.Close()); err != nil {
+			t.Errorf("%s: read the response: %v", authorization, err)
 		}
+		checkEqual(t, "status for "+authorization, resp.StatusCode, wantStatus)
 		output.add("HTTP response", fmt.Sprint(resp.Header, string(body)))
 	}
 	return basic
 }
 
-// getWithAdminToken returns the body of a page. It sends Basic credentials, which the console also accepts.
+// getWithAdminToken returns the body of a page. It sends Basic credentials, which the console also
+// accepts.
 func getWithAdminToken(ctx context.Context, n *cluster.Node, path string) ([]byte, error) {
 	r, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+n.MetricsAddr()+path, nil)
 	if err != nil {
@@ -282,19 +310,25 @@ func getWithAdminToken(ctx context.Context, n *cluster.Node, path string) ([]byt
 // useAdminAPIs sets a password, produces a record and returns the broker's DescribeConfigs output.
 func useAdminAPIs(t *testing.T, n *cluster.Node) string {
 	t.Helper()
-	ctx, admin := polltest.Context(t), kadm.NewClient(n.Client())
+	ctx := polltest.Context(t)
+	admin := kadm.NewClient(n.Client())
+
 	set := []kadm.UpsertSCRAM{{User: "carol", Mechanism: kadm.ScramSha256, Iterations: 4096, Password: secretMarker}}
-	if done, err := admin.AlterUserSCRAMs(ctx, nil, set); err != nil || done.Error() != nil {
-		t.Error(err, done.Error())
+	altered, err := admin.AlterUserSCRAMs(ctx, nil, set)
+	if err := errors.Join(err, altered.Error()); err != nil {
+		t.Errorf("set a SCRAM password: %v", err)
 	}
+
 	if _, err := admin.CreateTopic(ctx, 1, 1, nil, "orders"); err != nil {
-		t.Error(err)
+		t.Errorf("create topic: %v", err)
 	}
 	produce(t, n.Client(), &kgo.Record{Topic: "orders", Value: []byte("x")})
+
 	configs, err := admin.DescribeBrokerConfigs(ctx, n.ID)
 	if err != nil {
-		t.Fatal(err)
+		t.Fatalf("describe broker configuration: %v", err)
 	}
+
 	var all strings.Builder
 	for _, c := range configs[0].Configs {
 		fmt.Fprintln(&all, c.Key, c.MaybeValue())
@@ -314,6 +348,7 @@ func readTree(t *testing.T, path string) string {
 		all.Write(text)
 		return err
 	})
+
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -332,27 +367,39 @@ var diagnosticPaths = []string{
 func TestSecretsNeverExposed(t *testing.T) {
 	longtest.Require(t)
 	t.Setenv("OTEL_EXPORTER_OTLP_HEADERS", "authorization="+secretMarker)
+
 	output := &capturedOutput{all: make(map[string]string)}
 	collector := httptest.NewServer(output)
 	defer collector.Close()
+
+	// Configure a node with every kind of secret.
 	c := newCluster(t, 1, cluster.NoVerify())
 	skipUnlessTroupe(t, c)
-	n, dir, port, tokens := c.Node(1), t.TempDir(), cluster.FreeRange(t, 2), oauthserver.Start(t)
+	n := c.Node(1)
+	dir := t.TempDir()
+	port := cluster.FreeRange(t, 2)
+	tokens := oauthserver.Start(t)
 	file, keys := writeConfigWithSecrets(t, dir, collector.URL, tokens)
 	listeners := fmt.Sprintf("PLAINTEXT://%s,SASL_PLAINTEXT://127.0.0.1:%d,SSL://127.0.0.1:%d", n.Addr(), port, port+1)
 	args := []string{"--config", file, "--listeners", listeners, "--advertised.listeners", listeners}
+
 	checked, err := n.Troupe(append([]string{"server", "--check-config"}, args...)...)
 	if err != nil {
-		t.Fatal(err, checked)
+		t.Fatalf("--check-config: %v: %s", err, checked)
 	}
 	output.add("--check-config", checked)
+
+	// Use the secrets, both correctly and incorrectly.
 	n.Args(args...)
 	n.Start()
 	c.WaitReady()
 	d := saslListener(fmt.Sprint("127.0.0.1:", port))
 	usePasswords(t, d, output)
-	bearers, delegated, basic := useBearers(t, d, output, tokens), useDelegation(t, d, output), useHTTP(t, n, output)
+	bearers := useBearers(t, d, output, tokens)
+	delegated := useDelegation(t, d, output)
+	basic := useHTTP(t, n, output)
 	output.add("DescribeConfigs", useAdminAPIs(t, n))
+
 	for _, path := range diagnosticPaths {
 		polltest.Eventually(t, path, func(ctx context.Context) error {
 			body, err := getWithAdminToken(ctx, n, path)
@@ -360,19 +407,27 @@ func TestSecretsNeverExposed(t *testing.T) {
 			return err
 		})
 	}
+
+	// The data directory must be searchable, or the absence of secrets would mean nothing.
 	n.Stop()
 	stored := readTree(t, n.Data())
-	if !strings.Contains(stored, "carol") || !strings.Contains(stored, delegated.TokenID) {
-		t.Error("user name or token ID not found in the data directory, so the search cannot detect secrets")
+	for _, name := range []string{"carol", delegated.TokenID} {
+		if !strings.Contains(stored, name) {
+			t.Errorf("%q not found in the data directory, so the search cannot detect secrets", name)
+		}
 	}
 	output.add("the data directory", stored)
+
 	verified, err := n.Troupe("storage", "verify", "--dir", n.Data())
 	if err != nil {
-		t.Error(err, verified)
+		t.Errorf("storage verify: %v: %s", err, verified)
 	}
 	output.add("storage verify", verified)
+
 	output.add("the log", readTree(t, n.Log()))
 	output.add("the audit log", readTree(t, filepath.Join(dir, "audit")))
+
+	// Register the OTLP sources, so that the check fails if the node exported nothing.
 	output.add("/v1/traces", "")
 	output.add("/v1/metrics", "")
 	output.checkNoSecrets(t, slices.Concat(encodingsOf([]byte(secretMarker)), encodingsOf(delegated.HMAC), keys,

@@ -14,11 +14,14 @@ const snapshotMessagesMetric = "troupe_peer_snapshot_messages_received_total"
 // A rejoining node receives its snapshots as actor messages.
 func TestSnapshotDeliveredByProtoactorRemoting(t *testing.T) {
 	t.Parallel()
+
 	r := startRejoin(t)
 	r.rejoinFromSnapshot()
+
 	expectSnapshotMessages(t, "offer", r.victim)
 	expectSnapshotMessages(t, "chunk", r.victim)
 	expectSnapshotMessages(t, "chunk_request", r.c.Node(1), r.c.Node(2))
+
 	r.stopAndVerify()
 }
 
@@ -35,6 +38,7 @@ func expectSnapshotMessages(t *testing.T, messageType string, nodes ...*cluster.
 			}
 			total += m.Value(snapshotMessagesMetric, "type", messageType)
 		}
+
 		if total < 3 {
 			return fmt.Errorf("got %v %s messages, want at least 3", total, messageType)
 		}

@@ -78,6 +78,7 @@ func startCommand(t *testing.T, dir string, cmd *exec.Cmd) *process {
 	if err := r.cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
+
 	go func() { r.done <- r.cmd.Wait() }()
 	t.Cleanup(func() {
 		r.cmd.Process.Kill()
@@ -136,6 +137,7 @@ func (p *process) nodePID(node int) (pid int) {
 	if found == nil {
 		p.t.Fatalf("output lacks the PID of node %d:\n%s", node, p.output())
 	}
+
 	pid, err := strconv.Atoi(found[1])
 	if err != nil {
 		p.t.Fatal(err)
@@ -153,7 +155,7 @@ func waitReady(t *testing.T, port int) {
 		}
 		defer resp.Body.Close()
 		if resp.StatusCode != http.StatusOK {
-			return fmt.Errorf("%s", resp.Status)
+			return fmt.Errorf("got status %s, want 200", resp.Status)
 		}
 		return nil
 	})
@@ -196,23 +198,31 @@ func TestStandaloneServer(t *testing.T) {
 	if err := checkPortsFree(9092, 9093, 9094, 9095); err != nil {
 		t.Skip(err)
 	}
+
 	dir := t.TempDir()
+	const exitInvalidConfig = 78
 	insecure := startProcess(t, dir, "server")
-	insecure.waitExit(78)
+	insecure.waitExit(exitInvalidConfig)
 	insecure.waitOutput("security.insecure: true")
+
+	// A local listener creates the data, with which the default listener is allowed.
+	allValues := []string{"0-0", "0-1", "1-0", "1-1"}
 	for round, args := range [][]string{{"server", "--listeners=PLAINTEXT://localhost:9092"}, {"server"}} {
 		r := startProcess(t, dir, args...)
 		records, _ := numberedRecords("greetings", 0, fmt.Sprint(round), 2)
 		produceAt(t, 9092, records)
-		if got := consumeValues(t, 9092, "greetings", 2*(round+1)); !slices.Equal(got,
-			[]string{"0-0", "0-1", "1-0", "1-1"}[:2*(round+1)]) {
-			t.Errorf("round %d: read %q", round, got)
+
+		want := allValues[:2*(round+1)]
+		if got := consumeValues(t, 9092, "greetings", len(want)); !slices.Equal(got, want) {
+			t.Errorf("round %d: got values %q, want %q", round, got, want)
 		}
+
 		r.cmd.Process.Signal(syscall.SIGTERM)
 		r.waitExit(0)
 	}
+
 	if _, err := os.Stat(filepath.Join(dir, "data")); err != nil {
-		t.Error(err)
+		t.Errorf("default data directory: %v", err)
 	}
 }
 
@@ -250,8 +260,8 @@ func TestSecondSignalForcesExit(t *testing.T) {
 
 // leadershipTransfers sums the leadership transfers that nodes logged during shutdown.
 func (p *process) leadershipTransfers() (sum int) {
-	for _, found := range regexp.MustCompile(`leadership drain finished.* transferred=(\d+)`).FindAllStringSubmatch(
-		p.output(), -1) {
+	drained := regexp.MustCompile(`leadership drain finished.* transferred=(\d+)`)
+	for _, found := range drained.FindAllStringSubmatch(p.output(), -1) {
 		n, _ := strconv.Atoi(found[1])
 		sum += n
 	}
@@ -268,6 +278,7 @@ func killListener(t *testing.T, port int) {
 		if !slices.Contains(strings.Split(string(text), "\x00"), listener) {
 			continue
 		}
+
 		pid, err := strconv.Atoi(filepath.Base(filepath.Dir(file)))
 		if err == nil {
 			err = syscall.Kill(pid, syscall.SIGKILL)
@@ -286,14 +297,19 @@ func createReplicatedTopic(t *testing.T, port int, topic string, partitions int3
 	t.Helper()
 	cl := newClient(t, port)
 	defer cl.Close()
+
 	req := kmsg.NewPtrCreateTopicsRequest()
 	spec := kmsg.NewCreateTopicsRequestTopic()
 	spec.Topic, spec.NumPartitions, spec.ReplicationFactor = topic, partitions, 3
 	req.Topics = append(req.Topics, spec)
 	resp, err := req.RequestWith(polltest.Context(t), cl)
-	if err != nil || resp.Topics[0].ErrorCode != 0 {
-		t.Fatalf("%s was not created: %+v, %v", topic, resp, err)
+	if err != nil {
+		t.Fatalf("create topic %s: %v", topic, err)
 	}
+	if code := resp.Topics[0].ErrorCode; code != 0 {
+		t.Fatalf("create topic %s: got error code %d, want 0: %+v", topic, code, resp)
+	}
+
 	polltest.Eventually(t, "every partition has a leader", func(ctx context.Context) error {
 		resp, err := kmsg.NewPtrMetadataRequest().RequestWith(ctx, cl)
 		if err != nil {
@@ -335,18 +351,23 @@ func TestLocalCluster(t *testing.T) {
 	local := func(args ...string) *process {
 		return startProcess(t, dir, append([]string{"dev", "--base-port", fmt.Sprint(base)}, args...)...)
 	}
+
 	r := local("--verbose")
 	r.waitOutput("ready in")
 	r.waitOutput(fmt.Sprintf("kcat -b 127.0.0.1:%d", base))
 	r.waitOutput("node-3 ")
 	records, want := numberedRecords("local", 0, "kept", 3)
 	produceAt(t, base, records)
+
+	// A killed node is restarted, with a longer delay the second time.
 	r.signal(2, syscall.SIGKILL)
 	r.waitOutput("node 2 exited unexpectedly (signal: killed)")
 	waitReady(t, base+10)
 	killListener(t, base+10)
 	r.waitOutput("node 2 exited unexpectedly (signal: killed); restarting in 4s")
 	waitReady(t, base+10)
+
+	// A graceful shutdown does not pass leadership back and forth between stopping nodes.
 	createReplicatedTopic(t, base, "spread", 60)
 	r.cmd.Process.Signal(os.Interrupt)
 	r.waitExit(0)
@@ -355,15 +376,20 @@ func TestLocalCluster(t *testing.T) {
 			transfers)
 	}
 
+	// The second run adds sample data, and omits the node logs.
 	r = local("--demo")
 	r.waitOutput(fmt.Sprintf("Web console: http://127.0.0.1:%d/console/", base+2))
-	if got := consumeValues(t, base, "demo-payments", 1); len(got) == 0 ||
-		!strings.HasPrefix(got[0], "\x00\x00\x00\x00\x02") {
-		t.Errorf("got demo payments %q, want schema ID 2", got)
+	payments := consumeValues(t, base, "demo-payments", 1)
+	if len(payments) == 0 || !strings.HasPrefix(payments[0], "\x00\x00\x00\x00\x02") {
+		t.Errorf("got demo payments %q, want schema ID 2", payments)
 	}
-	if got := consumeValues(t, base, "demo-orders", 1); len(got) == 0 || strings.Contains(r.output(), "node-1 ") {
-		t.Errorf("got %d sample records, want at least one and no node logs in the output:\n%s", len(got), r.output())
+	if orders := consumeValues(t, base, "demo-orders", 1); len(orders) == 0 {
+		t.Error("got no demo orders, want at least one")
 	}
+	if out := r.output(); strings.Contains(out, "node-1 ") {
+		t.Errorf("got node logs without --verbose:\n%s", out)
+	}
+
 	tracesURL := fmt.Sprintf("http://127.0.0.1:%d/console/traces", base+2)
 	r.waitOutput(tracesURL)
 	polltest.Eventually(t, "the console lists a sample trace", func(context.Context) error {
@@ -373,23 +399,29 @@ func TestLocalCluster(t *testing.T) {
 		}
 		defer resp.Body.Close()
 		if page, _ := io.ReadAll(resp.Body); !bytes.Contains(page, []byte("demo-shop")) {
-			return fmt.Errorf("got page %s", page)
+			return fmt.Errorf("got a page without demo-shop: %s", page)
 		}
 		return nil
 	})
+
+	// The records of the first run remain.
 	if got := consumeValues(t, base, "local", 3); !slices.Equal(got, want) {
-		t.Errorf("after a restart %q, want %q", got, want)
+		t.Errorf("after a restart: got values %q, want %q", got, want)
 	}
 	r.cmd.Process.Signal(os.Interrupt)
 	r.waitExit(0)
 
+	// The third run discards the data and has five nodes.
 	r = local("--fresh", "--nodes", "5")
 	r.waitOutput("ready in")
 	resp, err := kmsg.NewPtrMetadataRequest().RequestWith(polltest.Context(t), newClient(t, base))
-	if err != nil || len(resp.Brokers) != 5 || len(resp.Topics) != 0 {
-		t.Errorf("got %d nodes, %d topics and error %v, want 5 nodes and no topics",
-			len(resp.Brokers), len(resp.Topics), err)
+	if err != nil {
+		t.Fatalf("metadata request: %v", err)
 	}
+	checkEqual(t, "nodes with --nodes 5", len(resp.Brokers), 5)
+	checkEqual(t, "topics after --fresh", len(resp.Topics), 0)
+
+	// A second interrupt kills all nodes.
 	r.signal(2, syscall.SIGSTOP) // Block the graceful shutdown.
 	r.cmd.Process.Signal(os.Interrupt)
 	r.waitOutput("stopping: transferring partition leadership")
@@ -411,10 +443,13 @@ func TestLocalClusterForPrograms(t *testing.T) {
 	if len(c.Brokers) != 1 {
 		t.Errorf("got brokers %v, want one", c.Brokers)
 	}
+
 	topics, err := kadm.NewClient(c.client()).ListTopics(polltest.Context(t))
-	if err != nil || len(topics["orders"].Partitions) != 6 {
-		t.Errorf("%+v, %v", topics, err)
+	if err != nil {
+		t.Errorf("list topics: %v", err)
 	}
+	checkEqual(t, "partitions of orders", len(topics["orders"].Partitions), 6)
+
 	c.stop()
 	if left, _ := os.ReadDir(c.dir); len(left) > 0 {
 		t.Errorf("files remain after exit: %v", left)

@@ -21,12 +21,16 @@ func TestSystemdServiceReportsProgressAndIgnoresHangup(t *testing.T) {
 	}
 	defer systemd.Close()
 	t.Setenv("NOTIFY_SOCKET", address)
+
 	port := cluster.FreeRange(t, 4)
 	server := startProcess(t, t.TempDir(), "server", fmt.Sprintf("--listeners=PLAINTEXT://127.0.0.1:%d", port))
+
+	// Collect the notifications until the node has started.
 	if err := systemd.SetReadDeadline(polltest.Deadline()); err != nil {
 		t.Fatal(err)
 	}
-	got, message := "", make([]byte, 4096)
+	got := ""
+	message := make([]byte, 4096)
 	for !strings.HasSuffix(got, "STATUS=started\n") {
 		n, _, err := systemd.ReadFrom(message)
 		if err != nil {
@@ -34,6 +38,7 @@ func TestSystemdServiceReportsProgressAndIgnoresHangup(t *testing.T) {
 		}
 		got += string(message[:n]) + "\n"
 	}
+
 	want := regexp.MustCompile(`^(STATUS=.+\nEXTEND_TIMEOUT_USEC=300000000\n){5,}READY=1\nSTATUS=.+\nSTATUS=started\n$`)
 	if !want.MatchString(got) {
 		t.Errorf("got notifications:\n%swant a match of %s", got, want)

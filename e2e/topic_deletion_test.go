@@ -16,10 +16,13 @@ import (
 // Deleting a topic reclaims its disk space without affecting another topic.
 func TestTopicDeletionReclaimsDiskSpace(t *testing.T) {
 	longtest.Require(t)
+
 	c := startCluster(t, 1)
 	skipUnlessTroupe(t, c) // Kafka waits for file.delete.delay.ms
 	c.CreateTopic("stays", 1, 1)
 	c.CreateTopic("goes", 3, 1)
+
+	// Write 450 MiB to one topic, interleaved with ten records of the other.
 	cl := c.Client(manualPartitioner(), kgo.ProducerBatchCompression(kgo.NoCompression()))
 	values := []string{}
 	for i := range 300 {
@@ -35,10 +38,12 @@ func TestTopicDeletionReclaimsDiskSpace(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	full := diskUsage(t, c.Node(1).Data())
 	if full < 400*mib {
 		t.Fatalf("invalid test setup: disk usage is only %d MiB", full/mib)
 	}
+
 	storageMetrics := func() (live, reclaimed int64) {
 		m, err := c.Node(1).Metrics(polltest.Context(t))
 		if err != nil {
@@ -46,26 +51,33 @@ func TestTopicDeletionReclaimsDiskSpace(t *testing.T) {
 		}
 		return int64(m.Value("troupe_storage_live_bytes")), int64(m.Value("troupe_storage_reclaimed_bytes_total"))
 	}
-	if live, reclaimed := storageMetrics(); live < 450*mib || live > 460*mib || reclaimed != 0 {
-		t.Errorf("got %d MiB live and %d MiB reclaimed, want 450 and 0", live/mib, reclaimed/mib)
+	live, reclaimed := storageMetrics()
+	if live < 450*mib || live > 460*mib {
+		t.Errorf("got %d MiB live before the deletion, want 450 to 460", live/mib)
 	}
+	checkEqual(t, "bytes reclaimed before the deletion", reclaimed, 0)
+
 	if _, err := c.Admin().DeleteTopics(polltest.Context(t), "goes"); err != nil {
 		t.Fatal(err)
 	}
+
 	polltest.Eventually(t, "disk space is reclaimed", func(context.Context) error {
 		if now := diskUsage(t, c.Node(1).Data()); now > full/3 {
-			return fmt.Errorf("disk usage is %d MiB, was %d MiB", now/mib, full/mib)
+			return fmt.Errorf("disk usage is %d MiB, want at most a third of %d MiB", now/mib, full/mib)
 		}
 		return nil
 	})
 	polltest.Eventually(t, "the metrics report the deletion", func(context.Context) error {
-		if live, reclaimed := storageMetrics(); live > mib || reclaimed < full/2 || reclaimed > full {
-			return fmt.Errorf(
-				"got %d live bytes and %d of %d MiB reclaimed, want at most 1 MiB live and at least half reclaimed",
-				live, reclaimed/mib, full/mib)
+		live, reclaimed := storageMetrics()
+		if live > mib {
+			return fmt.Errorf("got %d live bytes, want at most 1 MiB", live)
+		}
+		if reclaimed < full/2 || reclaimed > full {
+			return fmt.Errorf("got %d MiB reclaimed, want %d to %d", reclaimed/mib, full/2/mib, full/mib)
 		}
 		return nil
 	})
+
 	wantExactly(t, c, "stays", 0, values)
 }
 

@@ -2,7 +2,6 @@ package e2e
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"os"
 	"strings"
@@ -23,62 +22,82 @@ import (
 // record. The lost nodes then rejoin with empty disks.
 func TestUnsafeRecoveryAfterLosingTwoNodes(t *testing.T) {
 	t.Parallel()
+
 	c := startCluster(t, 3, cluster.NoVerify())
 	skipUnlessTroupe(t, c)
 	c.CreateTopic("kept", 3, 3)
 	c.CreateTopicAt("gone", []int32{3})
+
 	rec := history.NewRecorder()
 	p := load.Start(t, c, rec, load.Config{Topic: "kept", Partitions: 3, Limit: 300, Burst: 30})
 	p.StopClean(polltest.HangTimeout)
 	for partition := range int32(3) {
 		c.WaitReplicas("kept", partition, 100)
 	}
+
 	survivor := c.Node(1)
-	out, code := runAdminCommand(t, survivor, "cluster", "recover", "--lost=2,3", "--accept-data-loss")
-	if code == 0 || !strings.Contains(out, "node 2 is up") {
-		t.Errorf("recovery with live nodes: got exit code %d, want rejection: %s", code, out)
+	expectRejection := func(step, wantOutput string, flags ...string) (output string) {
+		t.Helper()
+		out, code := runAdminCommand(t, survivor, append([]string{"cluster", "recover", "--lost=2,3"}, flags...)...)
+		if code == 0 {
+			t.Errorf("%s: got exit code 0, want a failure: %s", step, out)
+		}
+		if !strings.Contains(out, wantOutput) {
+			t.Errorf("%s: got output %q, want it to contain %q", step, out, wantOutput)
+		}
+		return out
 	}
+	expectRejection("recovery with live nodes", "node 2 is up", "--accept-data-loss")
+
+	// Lose two nodes, but retain their disks for the attempt to rejoin.
 	for _, n := range c.Nodes[1:] {
 		n.Kill()
 		if err := os.Rename(n.Data(), n.Data()+".old"); err != nil {
 			t.Fatal(err)
 		}
 	}
-	polltest.Eventually(t, "surviving node has no leader", func(context.Context) error {
-		if h := clusterHealth(t, survivor); h.MetadataLeader != -1 || h.Partitions.Leaderless != 4 {
-			return fmt.Errorf("%+v", h)
+
+	checkUnavailable := func() (recoveries int, err error) {
+		h := clusterHealth(t, survivor)
+		if h.MetadataLeader != -1 {
+			return 0, fmt.Errorf("got metadata leader %d, want none", h.MetadataLeader)
 		}
-		return nil
+		if h.Partitions.Leaderless != 4 {
+			return 0, fmt.Errorf("got %d leaderless partitions, want 4", h.Partitions.Leaderless)
+		}
+		return len(h.Recoveries), nil
+	}
+
+	polltest.Eventually(t, "surviving node has no leader", func(context.Context) error {
+		_, err := checkUnavailable()
+		return err
 	})
 	polltest.Consistently(t, 4*time.Second, "recovery does not start automatically", func(context.Context) error {
-		if h := clusterHealth(t, survivor); h.MetadataLeader != -1 || h.Partitions.Leaderless != 4 ||
-			len(h.Recoveries) > 0 {
-			return errors.New("cluster state changed without operator action")
+		recoveries, err := checkUnavailable()
+		if recoveries > 0 {
+			return fmt.Errorf("got %d recovery records without operator action, want none", recoveries)
 		}
-		return nil
+		return err
 	})
 
 	// Standard input is empty, so confirmation fails.
-	out, code = runAdminCommand(t, survivor, "cluster", "recover", "--lost=2,3")
-	if code == 0 || !strings.Contains(out, "aborted") {
-		t.Errorf("unconfirmed recovery: got exit code %d, want it aborted: %s", code, out)
-	}
+	plan := expectRejection("unconfirmed recovery", "aborted")
 	for _, word := range []string{
 		"4 Raft groups have lost quorum", "__meta", "kept-0", "kept-1", "kept-2", "1 of 3", "  100  ",
 		"is found later: gone-0",
 	} {
-		if !strings.Contains(out, word) {
-			t.Errorf("recovery plan lacks %q:\n%s", word, out)
+		if !strings.Contains(plan, word) {
+			t.Errorf("recovery plan lacks %q:\n%s", word, plan)
 		}
 	}
-	if out, code = runAdminCommand(t, survivor, "cluster", "recover", "--lost=2,3", "--accept-data-loss"); code != 0 {
-		t.Fatalf("exit code %d: %s", code, out)
+
+	out, code := runAdminCommand(t, survivor, "cluster", "recover", "--lost=2,3", "--accept-data-loss")
+	if code != 0 {
+		t.Fatalf("recovery: got exit code %d, want 0: %s", code, out)
 	}
 	checkRecoveredCluster(t, c, rec, survivor)
-	if out, code = runAdminCommand(t, survivor, "cluster", "recover", "--lost=2,3", "--accept-data-loss"); code == 0 ||
-		!strings.Contains(out, "nothing to recover") {
-		t.Errorf("repeated recovery: got exit code %d, want rejection: %s", code, out)
-	}
+	expectRejection("repeated recovery", "nothing to recover", "--accept-data-loss")
+
 	rejoinLostNodes(t, c, rec, survivor)
 }
 
@@ -87,12 +106,19 @@ func TestUnsafeRecoveryAfterLosingTwoNodes(t *testing.T) {
 func checkRecoveredCluster(t *testing.T, c *cluster.Cluster, rec *history.Recorder, survivor *cluster.Node) {
 	t.Helper()
 	polltest.Eventually(t, "all partitions have leaders again", func(context.Context) error {
-		if h := clusterHealth(t, survivor); h.MetadataLeader != int32(survivor.ID) ||
-			h.Partitions.Leaderless != 0 || len(h.Recoveries) != 1 {
-			return fmt.Errorf("%+v", h)
+		h := clusterHealth(t, survivor)
+		if h.MetadataLeader != int32(survivor.ID) {
+			return fmt.Errorf("got metadata leader %d, want %d", h.MetadataLeader, survivor.ID)
+		}
+		if h.Partitions.Leaderless != 0 {
+			return fmt.Errorf("got %d leaderless partitions, want 0", h.Partitions.Leaderless)
+		}
+		if len(h.Recoveries) != 1 {
+			return fmt.Errorf("got recovery records %+v, want one", h.Recoveries)
 		}
 		return nil
 	})
+
 	p := load.Start(t, c, rec, load.Config{
 		Topic:      "kept",
 		Partitions: 3,
@@ -103,18 +129,21 @@ func checkRecoveredCluster(t *testing.T, c *cluster.Cluster, rec *history.Record
 	p.StopClean(polltest.HangTimeout)
 	load.Check(t, c, rec, "kept")
 	createAt(t, survivor, "after", 1)
+
 	survivor.Stop()
 	survivor.Restart()
 	// Before the restart, the node could still use its previously allocated ID block.
 	if id := producerID(t, survivor); id < 1<<32 {
 		t.Errorf("producer ID %d may already have been issued by a lost node", id)
 	}
-	h := clusterHealth(t, survivor)
-	if len(h.Recoveries) != 1 ||
-		fmt.Sprint(h.Recoveries[0].LostNodes, h.Recoveries[0].RecreatedPartitions,
-			len(h.Recoveries[0].RecoveredPartitions)) != "[2 3] [gone-0] 4" {
-		t.Errorf("unexpected recovery records: %+v", h.Recoveries)
+
+	recoveries := clusterHealth(t, survivor).Recoveries
+	if len(recoveries) != 1 {
+		t.Fatalf("after a restart: got recovery records %+v, want one", recoveries)
 	}
+	checkEqual(t, "lost nodes", fmt.Sprint(recoveries[0].LostNodes), "[2 3]")
+	checkEqual(t, "recreated partitions", fmt.Sprint(recoveries[0].RecreatedPartitions), "[gone-0]")
+	checkEqual(t, "number of recovered partitions", len(recoveries[0].RecoveredPartitions), 4)
 }
 
 // producerID requests a new producer ID from a node.
@@ -122,9 +151,13 @@ func producerID(t *testing.T, at *cluster.Node) int64 {
 	t.Helper()
 	client := at.Client()
 	defer client.Close()
+
 	r, err := kmsg.NewPtrInitProducerIDRequest().RequestWith(polltest.Context(t), client)
-	if err != nil || r.ErrorCode != 0 {
-		t.Fatal(err, r)
+	if err != nil {
+		t.Fatalf("InitProducerID: %v", err)
+	}
+	if r.ErrorCode != 0 {
+		t.Fatalf("InitProducerID: got error code %d, want 0", r.ErrorCode)
 	}
 	return r.ProducerID
 }
@@ -134,15 +167,19 @@ func producerID(t *testing.T, at *cluster.Node) int64 {
 func rejoinLostNodes(t *testing.T, c *cluster.Cluster, rec *history.Recorder, survivor *cluster.Node) {
 	t.Helper()
 	p := load.Start(t, c, rec, load.Config{Topic: "kept", Partitions: 3, Linger: backgroundLinger})
+
 	third := c.Node(3)
 	if err := os.Rename(third.Data()+".old", third.Data()); err != nil {
 		t.Fatal(err)
 	}
 	third.Start()
-	if code, out := third.WaitExit(polltest.HangTimeout); code != 1 ||
-		!strings.Contains(out, "under its old identity") {
-		t.Errorf("node 3 with its old disk: got exit code %d, want 1 and an identity error:\n%s", code, out)
+	code, out := third.WaitExit(polltest.HangTimeout)
+	checkEqual(t, "exit code of node 3 with its old disk", code, 1)
+	if want := "under its old identity"; !strings.Contains(out, want) {
+		t.Errorf("node 3 with its old disk: got output without %q:\n%s", want, out)
 	}
+
+	// With empty disks, both nodes rejoin and receive replicas.
 	if err := os.RemoveAll(third.Data()); err != nil {
 		t.Fatal(err)
 	}
@@ -151,10 +188,14 @@ func rejoinLostNodes(t *testing.T, c *cluster.Cluster, rec *history.Recorder, su
 	}
 	c.WaitReady()
 	waitBalanced(t, survivor, 1, 2, 3)
+
 	c.WaitTopic("kept", "three replicas in sync", func(topic kmsg.MetadataResponseTopic) error {
 		for _, p := range topic.Partitions {
-			if len(p.Replicas) != 3 || len(p.ISR) != 3 {
-				return fmt.Errorf("partition %d: replicas %v, in sync %v", p.Partition, p.Replicas, p.ISR)
+			if len(p.Replicas) != 3 {
+				return fmt.Errorf("partition %d: got replicas %v, want three", p.Partition, p.Replicas)
+			}
+			if len(p.ISR) != 3 {
+				return fmt.Errorf("partition %d: got ISR %v, want three replicas", p.Partition, p.ISR)
 			}
 		}
 		return nil
@@ -162,9 +203,11 @@ func rejoinLostNodes(t *testing.T, c *cluster.Cluster, rec *history.Recorder, su
 	waitHealthy(t, survivor)
 	p.Wait(100, polltest.HangTimeout)
 
+	// The rebuilt nodes form a quorum without the survivor.
 	survivor.Kill()
 	p.Wait(100, polltest.HangTimeout)
 	survivor.Restart()
+
 	p.StopClean(polltest.HangTimeout)
 	load.Check(t, c, rec, "kept")
 	c.Verify()

@@ -30,9 +30,11 @@ const (
 // TestUpgradeFixtures checks that this build reads the data directory and bucket of each release.
 func TestUpgradeFixtures(t *testing.T) {
 	t.Parallel()
+
 	if *recordFixture != "" {
 		writeFixture(t, filepath.Join(fixtureDir, *recordFixture+".tar.gz"))
 	}
+
 	archives, err := os.ReadDir(fixtureDir)
 	if err != nil {
 		t.Fatal(err)
@@ -41,6 +43,7 @@ func TestUpgradeFixtures(t *testing.T) {
 		t.Run(archive.Name(), func(t *testing.T) {
 			dir := t.TempDir()
 			runTar(t, "-xzf", filepath.Join(fixtureDir, archive.Name()), "-C", dir)
+
 			upgraded := startFixtureNode(t, dir, "data")
 			upgraded.checkContents()
 			metadata, err := upgraded.admin.BrokerMetadata(t.Context())
@@ -49,6 +52,7 @@ func TestUpgradeFixtures(t *testing.T) {
 			}
 			upgraded.Kill()
 
+			// A new node restores the same contents from the release's backup.
 			restored := startFixtureNode(t, dir, "new")
 			restored.run("backup restore --all --cluster=" + metadata.Cluster)
 			restored.checkContents()
@@ -75,11 +79,12 @@ func startFixtureNode(t *testing.T, dir, data string) fixtureNode {
 		cluster.Set("remote.log.manager.task.interval.ms", "100"), cluster.Set("log.retention.check.interval.ms", "100"),
 		cluster.Set("transaction.state.log.num.partitions", "1"), cluster.Set("super.users", "User:ANONYMOUS"),
 		cluster.Set("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer"))
+
 	n := c.Node(1)
 	n.Args("--data.dir="+filepath.Join(dir, data), fmt.Sprint("--schema.registry.listen=127.0.0.1:", n.Ports.TLS))
 	n.Start()
 	n.WaitReady()
-	return fixtureNode{n, t, c.Admin()}
+	return fixtureNode{Node: n, t: t, admin: c.Admin()}
 }
 
 func (n fixtureNode) run(command string) string {
@@ -97,9 +102,11 @@ func (n fixtureNode) run(command string) string {
 	return out
 }
 
+// checkContents checks the data that writeFixture stored, and that the node accepts a new record.
 func (n fixtureNode) checkContents() {
 	n.t.Helper()
 	n.run("produce plain new")
+
 	for command, want := range map[string]string{
 		"consume plain --exit":                         "^first\nlast\nnew\n$",
 		"consume bulk --exit":                          "^" + strings.Repeat("x", fixtureBulkBytes) + "\n$",
@@ -115,38 +122,50 @@ func (n fixtureNode) checkContents() {
 	}
 }
 
+// writeFixture stores one example of each kind of persistent state, and archives the result.
 func writeFixture(t *testing.T, archive string) {
 	dir := t.TempDir()
 	schema := filepath.Join(dir, "long.avsc")
 	if err := errors.Join(os.WriteFile(schema, []byte(`"long"`), 0o600), os.Mkdir(dir+"/bucket", 0o700)); err != nil {
 		t.Fatal(err)
 	}
+
 	n := startFixtureNode(t, dir, "data")
 	for _, command := range []string{
 		"topic create plain bulk typed transactions --partitions 1",
 		"topic create tiered --partitions 1 -c remote.storage.enable=true -c local.retention.ms=1 -c segment.ms=1",
-		"produce plain first", "produce tiered remote", "consume plain --num 1 --group readers",
-		"registry schema create typed-value --schema " + schema, "produce typed --schema typed-value 7",
+		"produce plain first",
+		"produce tiered remote",
+		"consume plain --num 1 --group readers",
+		"registry schema create typed-value --schema " + schema,
+		"produce typed --schema typed-value 7",
 		"acl create --allow alice --operation read --topic plain",
 	} {
 		n.run(command)
 	}
+
 	produce(t, n.Client(kgo.ProducerBatchCompression(kgo.NoCompression())),
 		&kgo.Record{Topic: "bulk", Value: []byte(strings.Repeat("x", fixtureBulkBytes))})
+
+	// Each transaction's record states whether it was committed.
 	client := n.Client(kgo.TransactionalID("writer"))
 	for _, commit := range []kgo.TransactionEndTry{kgo.TryAbort, kgo.TryCommit} {
-		err := client.BeginTransaction()
+		if err := client.BeginTransaction(); err != nil {
+			t.Fatalf("begin transaction: %v", err)
+		}
 		produce(t, client, &kgo.Record{Topic: "transactions", Value: fmt.Append(nil, commit)})
-		if err = errors.Join(err, client.EndTransaction(t.Context(), commit)); err != nil {
-			t.Fatal(err)
+		if err := client.EndTransaction(t.Context(), commit); err != nil {
+			t.Fatalf("end transaction: %v", err)
 		}
 	}
+
 	polltest.Eventually(t, "the tiered record leaves the disk", func(ctx context.Context) error {
 		if offsets, err := n.admin.ListLocalLogStartOffsets(ctx, "tiered"); offsets["tiered"][0].Offset != 1 {
-			return fmt.Errorf("local start offsets are %v (error: %v)", offsets, err)
+			return fmt.Errorf("got local start offsets %v (error: %v), want 1", offsets, err)
 		}
 		return nil
 	})
+
 	n.run("produce plain last")
 	n.run("backup create")
 	n.Stop()

@@ -33,11 +33,14 @@ func TestRollingUpgradeAndRollback(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	c := startCluster(t, 3, cluster.NoVerify())
 	skipUnlessTroupe(t, c)
 	c.CreateTopic("kept", 3, 3)
 	rec := history.NewRecorder()
 	p := load.Start(t, c, rec, load.Config{Topic: "kept", Partitions: 3})
+
+	// Upgrade, roll back and upgrade again, one node at a time.
 	for _, binary := range []string{next, current, next} {
 		for _, n := range c.Nodes {
 			n.Stop()
@@ -48,8 +51,10 @@ func TestRollingUpgradeAndRollback(t *testing.T) {
 		}
 	}
 	checkRaisedLevelLocksOutBuild(t, c.Node(1), current, next)
+
 	p.StopClean(polltest.HangTimeout)
 	load.Check(t, c, rec, "kept")
+
 	reregistration := regexp.MustCompile("node registration is incomplete")
 	for _, n := range c.Nodes {
 		if n.LogMatches(reregistration) {
@@ -59,8 +64,9 @@ func TestRollingUpgradeAndRollback(t *testing.T) {
 	c.Verify()
 }
 
-// checkRaisedLevelLocksOutBuild raises the feature level of a cluster that runs the next binary. The
-// level cannot be lowered again, and the current binary must exit without damaging the node's data.
+// checkRaisedLevelLocksOutBuild raises the feature level of a cluster that runs the next binary.
+// The level cannot be lowered again, and the current binary must exit without corrupting the node's
+// data.
 func checkRaisedLevelLocksOutBuild(t *testing.T, n *cluster.Node, current, next string) {
 	t.Helper()
 	const upgrade, safeDowngrade = 1, 2
@@ -75,6 +81,7 @@ func checkRaisedLevelLocksOutBuild(t *testing.T, n *cluster.Node, current, next 
 		}
 		return resp.ErrorCode
 	}
+
 	checkEqual(t, "upgrade error code", setLevel(2, upgrade), 0)
 	checkEqual(t, "downgrade error code", setLevel(1, safeDowngrade), kerr.FeatureUpdateFailed.Code)
 
@@ -82,9 +89,14 @@ func checkRaisedLevelLocksOutBuild(t *testing.T, n *cluster.Node, current, next 
 	n.Stop()
 	n.UseBinary(current)
 	n.Start()
-	if code, out := n.WaitExit(polltest.HangTimeout); code == 0 || !strings.Contains(out, "a build that supports 2") {
-		t.Errorf("got exit code %d, want an unsupported level error: %s", code, out)
+	code, out := n.WaitExit(polltest.HangTimeout)
+	if code == 0 {
+		t.Errorf("the old build exited with code 0, want a failure: %s", out)
 	}
+	if want := "a build that supports 2"; !strings.Contains(out, want) {
+		t.Errorf("got output of the old build without %q: %s", want, out)
+	}
+
 	n.UseBinary(next)
 	n.Restart()
 	waitHealthy(t, n)
@@ -100,10 +112,11 @@ func checkMetadataStable(t *testing.T, c *cluster.Cluster) {
 		}
 		return m.Value("troupe_metadata_index")
 	}
+
 	before := index()
 	polltest.Consistently(t, 3*time.Second, "metadata log is stable", func(context.Context) error {
 		if now := index(); now > before+20 {
-			return fmt.Errorf("metadata index grew from %.0f to %.0f", before, now)
+			return fmt.Errorf("metadata index grew from %.0f to %.0f, want at most 20 new entries", before, now)
 		}
 		return nil
 	})
