@@ -1,7 +1,6 @@
 package metadata
 
 import (
-	"errors"
 	"fmt"
 	"maps"
 	"testing"
@@ -15,25 +14,26 @@ func TestAlterClientMetrics(t *testing.T) {
 	alter := func(name string, set map[string]*string) Command {
 		return Command{AlterClientMetrics: &AlterClientMetrics{Name: name, Set: set}}
 	}
+
+	// A nil value deletes one setting.
 	h.mustApply(alter("s", map[string]*string{"metrics": value("*"), "match": value("client_id=a")}))
 	i := h.mustApply(alter("s", map[string]*string{"match": nil}))
-	if got := i.ClientMetrics["s"]; !maps.Equal(got, map[string]string{"metrics": "*"}) {
-		t.Errorf("%v", got)
+	if got, want := i.ClientMetrics["s"], map[string]string{"metrics": "*"}; !maps.Equal(got, want) {
+		t.Errorf("got subscription %v, want %v", got, want)
 	}
-	restored := NewMachine()
-	if err := restored.Restore(checkGolden(t, "snapshot-client-metrics", h.m.Snapshot())); err != nil ||
-		!restored.Image().Equal(h.m.Image()) {
-		t.Errorf("restored as %v (%v)", restored.Image().ClientMetrics, err)
-	}
+
+	expectSameImage(t, mustRestore(t, checkGolden(t, "snapshot-client-metrics", h.m.Snapshot())), h.m)
+
+	// Subscriptions are limited in number and need a name.
 	for n := 1; n < maxClientMetrics; n++ {
 		h.mustApply(alter(fmt.Sprint("s", n), map[string]*string{"metrics": value("*")}))
 	}
-	if err := h.mustReject(alter("more", map[string]*string{"metrics": value("*")})); !errors.Is(err,
-		kerr.PolicyViolation) {
-		t.Error(err)
-	}
+	h.mustRejectWithCode(alter("more", map[string]*string{"metrics": value("*")}), kerr.PolicyViolation)
 	h.mustReject(alter("", map[string]*string{"metrics": value("*")}))
-	if len(h.mustApply(alter("s", map[string]*string{"metrics": nil})).ClientMetrics) != maxClientMetrics-1 {
-		t.Error("empty subscription was not deleted")
+
+	// Deleting the last setting deletes the subscription.
+	i = h.mustApply(alter("s", map[string]*string{"metrics": nil}))
+	if got, want := len(i.ClientMetrics), maxClientMetrics-1; got != want {
+		t.Errorf("got %d subscriptions after emptying one, want %d", got, want)
 	}
 }

@@ -11,16 +11,21 @@ func TestBucketStateIsBoundedAndPersisted(t *testing.T) {
 	h := newFixture(t, 1)
 	mark := Command{UpdateBucket: &UpdateBucket{Claim: BucketClaim{OwnerID: "cluster", Sequence: 1}}}
 	h.mustApply(mark)
+
+	// Record one point more than the limit, each of them twice.
 	for i := range 2 * (maxRecordedPoints + 1) {
 		h.mustApply(Command{UpdateBucket: &UpdateBucket{Point: strconv.Itoa(i / 2)}})
 	}
-	reloaded := NewMachine()
-	if err := reloaded.Restore(h.m.Snapshot()); err != nil {
-		t.Fatal(err)
+
+	bucket := mustRestore(t, h.m.Snapshot()).Image().Bucket
+	if bucket.Claim.Sequence != 1 {
+		t.Errorf("got claim sequence %v, want 1", bucket.Claim.Sequence)
 	}
-	got := reloaded.Image().Bucket
-	if got.Claim.Sequence != 1 || len(got.Points) != maxRecordedPoints || got.Points[0] != "1" {
-		t.Errorf("got %+v, want a claim and all points except the first", got)
+	if got := len(bucket.Points); got != maxRecordedPoints {
+		t.Fatalf("got point count %v, want %v", got, maxRecordedPoints)
+	}
+	if got := bucket.Points[0]; got != "1" {
+		t.Errorf("got oldest point %q, want %q", got, "1")
 	}
 }
 
@@ -30,21 +35,30 @@ func TestDeletedTopicIsRecordedUntilSwept(t *testing.T) {
 		update := &UpdateBucket{Claim: BucketClaim{OwnerID: id, Sequence: sequence}}
 		return h.mustApply(Command{UpdateBucket: update}).Bucket
 	}
+
+	// The second claim with the same sequence is stale.
 	claim("cluster", 1)
-	if got := claim("concurrent", 1); got.Claim.OwnerID != "cluster" || got.FormerOwnerIDs != nil {
-		t.Errorf("a stale claim was applied: %+v", got)
+	bucket := claim("concurrent", 1)
+	if bucket.Claim.OwnerID != "cluster" {
+		t.Errorf("got owner %q, want %q", bucket.Claim.OwnerID, "cluster")
 	}
+	if bucket.FormerOwnerIDs != nil {
+		t.Errorf("got former owners %+v, want nil", bucket.FormerOwnerIDs)
+	}
+
+	// Only a topic that was tiered at some time can have objects to sweep.
 	h.mustApply(createTopicWith(2, nil))
 	h.mustApply(alterTopic(1, "remote.storage.enable=true"))
 	h.mustApply(alterTopic(1, "remote.storage.enable=false"))
 	h.mustApply(Command{DeleteTopic: &DeleteTopic{ID: TopicID{1}}})
 	h.mustApply(Command{DeleteTopic: &DeleteTopic{ID: TopicID{2}}}) // was never tiered
 	if got := claim("cluster", 2).DeletedTopics; !slices.Equal(got, []TopicID{{1}}) {
-		t.Errorf("deleted topics = %v", got)
+		t.Errorf("got deleted topics %v, want only %v", got, TopicID{1})
 	}
+
 	image := h.mustApply(Command{UpdateBucket: &UpdateBucket{SweptTopics: []TopicID{{1}}}})
 	if got := image.Bucket.DeletedTopics; len(got) > 0 {
-		t.Errorf("deleted topics after the sweep = %v", got)
+		t.Errorf("got deleted topics %v after the sweep, want none", got)
 	}
 }
 
@@ -60,18 +74,22 @@ func alterTopic(id byte, setting string) Command {
 }
 
 func TestDeletedTopicsAreBounded(t *testing.T) {
-	h, tiered := newFixture(t, 1), map[string]string{"remote.storage.enable": "true"}
+	h := newFixture(t, 1)
+	tiered := map[string]string{"remote.storage.enable": "true"}
 	h.mustApply(Command{UpdateBucket: &UpdateBucket{Claim: BucketClaim{OwnerID: "cluster", Sequence: 1}}})
 	h.m.image.Bucket.DeletedTopics = make([]TopicID, maxDeletedTopics-1)
 	h.mustApply(createTopicWith(2, tiered))
 	h.mustApply(createTopicWith(3, tiered))
 	h.mustApply(Command{DeleteTopic: &DeleteTopic{ID: TopicID{2}}})
-	if h.apply(createTopicWith(4, tiered)).Err == nil || h.apply(alterTopic(1, "remote.storage.enable=true")).Err == nil {
-		t.Error("a topic became tiered although the list is full")
-	}
+
+	// While the list is full, no topic can become tiered. Other changes are still accepted.
+	h.mustReject(createTopicWith(4, tiered))
+	h.mustReject(alterTopic(1, "remote.storage.enable=true"))
 	h.mustApply(createTopicWith(5, nil))
 	h.mustApply(alterTopic(3, "retention.ms=1"))
 	h.mustApply(Command{DeleteTopic: &DeleteTopic{ID: TopicID{3}}})
+
+	// A sweep lifts the restriction.
 	h.mustApply(Command{UpdateBucket: &UpdateBucket{SweptTopics: []TopicID{{2}, {3}}}})
 	h.mustApply(createTopicWith(4, tiered))
 }
@@ -83,11 +101,16 @@ func TestRemoteDeletionOutlivesSettings(t *testing.T) {
 		setting string
 		deletes bool
 	}{
-		{"remote.log.delete.on.disable=true", false}, {"remote.storage.enable=true", false},
-		{"remote.storage.enable=false", true}, {"retention.ms=1", false}, {"remote.storage.enable=true", false},
-		{"remote.storage.enable=false", true}, {"remote.log.delete.on.disable=false", false},
+		{setting: "remote.log.delete.on.disable=true"},
+		{setting: "remote.storage.enable=true"},
+		{setting: "remote.storage.enable=false", deletes: true},
+		{setting: "retention.ms=1"},
+		{setting: "remote.storage.enable=true"},
+		{setting: "remote.storage.enable=false", deletes: true},
+		{setting: "remote.log.delete.on.disable=false"},
 	} {
 		image := h.mustApply(alterTopic(1, step.setting))
+
 		if step.deletes {
 			want = image.Index
 		}

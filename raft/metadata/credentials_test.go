@@ -23,78 +23,74 @@ func newCredential(user string, iterations int) Credential {
 
 // Credentials can be set and deleted and survive a snapshot. Invalid credentials are rejected.
 func TestCredentials(t *testing.T) {
-	m, index := NewMachine(), uint64(0)
-	apply := func(c Command) *kerr.Error {
-		t.Helper()
-		data, err := c.Encode()
-		if err != nil {
-			t.Fatal(err)
-		}
-		index++
-		r, err := m.Apply(index, 1, data)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if rejection := r.(Result).Err; rejection != nil {
-			return rejection.Kafka
-		}
-		return nil
+	h := &fixture{t: t, m: NewMachine()}
+	h.mustApply(Command{FormCluster: &FormCluster{ClusterID: "id"}})
+	alter := func(c AlterCredentials) Command { return Command{AlterCredentials: &c} }
+	userA := []Credential{newCredential("a", 4096)}
+	secret, otherSecret := []byte("that nobody knows"), []byte("another that nobody knows")
+
+	// The first users require a secret.
+	h.mustRejectWithCode(alter(AlterCredentials{Set: userA, Bootstrap: true}), kerr.InvalidRequest)
+	if h.m.Image().HadUsers() {
+		t.Error("HadUsers = true after a rejected bootstrap, want false")
 	}
-	alter := func(c AlterCredentials) *kerr.Error { return apply(Command{AlterCredentials: &c}) }
-	if err := apply(Command{FormCluster: &FormCluster{ClusterID: "id"}}); err != nil {
-		t.Fatal(err)
-	}
-	if err := alter(AlterCredentials{
-		Set: []Credential{newCredential("a", 4096)}, Bootstrap: true,
-	}); err != kerr.InvalidRequest || m.Image().HadUsers() {
-		t.Errorf("without a secret: %v", err)
-	}
-	secret := []byte("that nobody knows")
-	if err := alter(AlterCredentials{
+
+	// Only the first bootstrap takes effect.
+	h.mustApply(alter(AlterCredentials{
 		Set:       []Credential{newCredential("b", 5000), newCredential("a", 4096)},
 		Bootstrap: true,
 		Secret:    secret,
-	}); err != nil {
-		t.Fatal(err)
+	}))
+	image := h.mustApply(alter(AlterCredentials{Set: []Credential{newCredential("c", 4096)}, Bootstrap: true}))
+	if got := len(image.Credentials); got != 2 {
+		t.Errorf("got %d credentials after a second bootstrap, want the original 2", got)
 	}
-	if err := alter(AlterCredentials{Set: []Credential{newCredential("c", 4096)}, Bootstrap: true}); err != nil ||
-		len(m.Image().Credentials) != 2 {
-		t.Errorf("second bootstrap was not a no-op: %v, %v", err, m.Image().Credentials)
+
+	restored := mustRestore(t, h.m.Snapshot())
+	expectSameImage(t, restored, h.m)
+	if got, want := restored.Snapshot(), h.m.Snapshot(); !bytes.Equal(got, want) {
+		t.Errorf("got snapshot %s after a restore, want %s", got, want)
 	}
-	restored := NewMachine()
-	if err := restored.Restore(m.Snapshot()); err != nil || !restored.Image().Equal(m.Image()) ||
-		!bytes.Equal(restored.Snapshot(), m.Snapshot()) {
-		t.Errorf("snapshot did not restore the credentials: %v", err)
-	}
-	for _, invalid := range []Credential{
-		newCredential("", 4096), newCredential("x", 4095), newCredential("x", 16385),
-		{User: "x", Mechanism: 2, Salt: []byte("s"), Iterations: 4096},
+
+	for name, invalid := range map[string]Credential{
+		"no user":             newCredential("", 4096),
+		"too few iterations":  newCredential("x", 4095),
+		"too many iterations": newCredential("x", 16385),
+		"no keys":             {User: "x", Mechanism: 2, Salt: []byte("s"), Iterations: 4096},
 	} {
-		if err := alter(AlterCredentials{Set: []Credential{invalid}}); err != kerr.UnacceptableCredential {
-			t.Errorf("%+v: %v", invalid, err)
+		err := h.mustReject(alter(AlterCredentials{Set: []Credential{invalid}}))
+		if err.Kafka != kerr.UnacceptableCredential {
+			t.Errorf("%s: got code %v, want UNACCEPTABLE_CREDENTIAL", name, err.Kafka)
 		}
 	}
-	if err := alter(AlterCredentials{
+
+	// The secret outlives all users, even across a snapshot.
+	image = h.mustApply(alter(AlterCredentials{
 		Delete: []CredentialKey{{"a", sasl.ScramSHA256}, {"b", sasl.ScramSHA256}, {"b", sasl.ScramSHA512}},
-	}); err != nil || m.Image().Credentials != nil {
-		t.Errorf("%v, %v", err, m.Image().Credentials)
+	}))
+	if image.Credentials != nil {
+		t.Errorf("got credentials %v after deleting all users, want nil", image.Credentials)
 	}
-	if err := restored.Restore(m.Snapshot()); err != nil || !restored.Image().HadUsers() ||
-		!bytes.Equal(restored.Image().UserSecret, secret) {
-		t.Errorf("snapshot lost UserSecret after all users were deleted: %v", err)
+	if err := restored.Restore(h.m.Snapshot()); err != nil {
+		t.Fatalf("restore snapshot without users: %v", err)
 	}
-	if err := alter(AlterCredentials{
-		Set:       []Credential{newCredential("a", 4096)},
-		Bootstrap: true,
-		Secret:    []byte("another that nobody knows"),
-	}); err != nil || m.Image().Credentials != nil {
-		t.Errorf("deleted bootstrap users were recreated: %v, %v", err, m.Image().Credentials)
+	if !restored.Image().HadUsers() {
+		t.Error("HadUsers = false after restoring a snapshot without users, want true")
 	}
-	if err := alter(AlterCredentials{
-		Set:    []Credential{newCredential("a", 4096)},
-		Secret: []byte("another that nobody knows"),
-	}); err != nil || !bytes.Equal(m.Image().UserSecret, secret) {
-		t.Errorf("the secret has changed: %v", err)
+	if got := restored.Image().UserSecret; !bytes.Equal(got, secret) {
+		t.Errorf("got restored secret %q, want %q", got, secret)
+	}
+
+	// A later bootstrap does not recreate the deleted users.
+	image = h.mustApply(alter(AlterCredentials{Set: userA, Bootstrap: true, Secret: otherSecret}))
+	if image.Credentials != nil {
+		t.Errorf("got credentials %v after a later bootstrap, want nil", image.Credentials)
+	}
+
+	// A new user does not replace the secret.
+	image = h.mustApply(alter(AlterCredentials{Set: userA, Secret: otherSecret}))
+	if !bytes.Equal(image.UserSecret, secret) {
+		t.Errorf("got secret %q, want the original %q", image.UserSecret, secret)
 	}
 }
 
@@ -107,31 +103,34 @@ func TestUserEpochChangesOnlyOnRecreation(t *testing.T) {
 	}}
 	delete256, delete512 := []CredentialKey{{"a", sasl.ScramSHA256}}, []CredentialKey{{"a", sasl.ScramSHA512}}
 	m := NewMachine()
+
 	for n, step := range []struct {
 		name   string
 		change AlterCredentials
 		want   uint64
 	}{
-		{"create", AlterCredentials{Set: set256, Secret: key}, 1},
-		{"change the password", AlterCredentials{Set: []Credential{newCredential("a", 5000)}}, 1},
-		{"add a mechanism", AlterCredentials{Set: set512}, 1},
-		{"delete the first mechanism", AlterCredentials{Delete: delete256}, 1},
-		{"replace the only mechanism", AlterCredentials{Delete: delete512, Set: set256}, 1},
-		{"delete", AlterCredentials{Delete: delete256}, 0},
-		{"re-create", AlterCredentials{Set: set512}, 7},
+		{name: "create", change: AlterCredentials{Set: set256, Secret: key}, want: 1},
+		{name: "change the password", change: AlterCredentials{Set: []Credential{newCredential("a", 5000)}}, want: 1},
+		{name: "add a mechanism", change: AlterCredentials{Set: set512}, want: 1},
+		{name: "delete the first mechanism", change: AlterCredentials{Delete: delete256}, want: 1},
+		{name: "replace the only mechanism", change: AlterCredentials{Delete: delete512, Set: set256}, want: 1},
+		{name: "delete", change: AlterCredentials{Delete: delete256}, want: 0},
+		{name: "re-create", change: AlterCredentials{Set: set512}, want: 7},
 	} {
-		data, err := (&Command{AlterCredentials: &step.change}).Encode()
-		if err != nil {
-			t.Fatal(err)
-		}
+		data := mustEncode(t, Command{AlterCredentials: &step.change})
 		if _, err := m.Apply(uint64(n+1), 1, data); err != nil {
 			t.Fatal(err)
 		}
 		if err := m.Restore(m.Snapshot()); err != nil {
 			t.Fatal(err)
 		}
-		if got, exists := m.Image().UserEpoch("a"); got != step.want || exists != (step.want != 0) {
-			t.Errorf("%s: got epoch %d (exists = %t), want %d", step.name, got, exists, step.want)
+
+		got, exists := m.Image().UserEpoch("a")
+		if got != step.want {
+			t.Errorf("%s: got epoch %d, want %d", step.name, got, step.want)
+		}
+		if want := step.want != 0; exists != want {
+			t.Errorf("%s: got exists = %t, want %t", step.name, exists, want)
 		}
 	}
 }

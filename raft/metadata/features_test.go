@@ -11,6 +11,7 @@ func newMixedVersionMachine(t *testing.T) *Machine {
 	supported := Features
 	t.Cleanup(func() { Features = supported })
 	Features = map[string]LevelRange{ClusterVersion: {Min: 1, Max: 3}}
+
 	m := NewMachine()
 	m.image = m.image.cloneAt(7)
 	m.image.ClusterID = "c"
@@ -23,11 +24,7 @@ func newMixedVersionMachine(t *testing.T) *Machine {
 
 func applyCommand(t *testing.T, m *Machine, c Command) Result {
 	t.Helper()
-	data, err := c.Encode()
-	if err != nil {
-		t.Fatal(err)
-	}
-	r, err := m.Apply(m.Image().Index+1, 1, data)
+	r, err := m.Apply(m.Image().Index+1, 1, mustEncode(t, c))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -49,34 +46,44 @@ func TestUpdateFeaturesRequiresSupportOnAllNodes(t *testing.T) {
 			t.Errorf("rejected update %+v changed the level", updates)
 		}
 	}
+
+	// Invalid updates change nothing.
 	set("node 2 (version v2) supports troupe.version from 1 to 2, not 3", FeatureUpdate{Name: ClusterVersion, Level: 3})
 	set("does not support this feature", FeatureUpdate{Name: "nonsense", Level: 1})
 	set("listed twice", FeatureUpdate{Name: ClusterVersion, Level: 2}, FeatureUpdate{Name: ClusterVersion, Level: 1})
+
+	// Both nodes support level 2.
 	set("", FeatureUpdate{Name: ClusterVersion, Level: 2})
 	if at := m.Image().LevelsAt; at != m.Image().Index {
 		t.Errorf("got LevelsAt %d, want %d", at, m.Image().Index)
 	}
+
+	// The level cannot be lowered again.
 	set("requires an explicit downgrade", FeatureUpdate{Name: ClusterVersion, Level: 1})
 	set("cannot be downgraded from 2 to 1", FeatureUpdate{Name: ClusterVersion, Level: 1, Downgrade: true})
 
-	restored := NewMachine()
-	if err := restored.Restore(m.Snapshot()); err != nil {
-		t.Fatal(err)
+	restored := mustRestore(t, m.Snapshot()).Image()
+	if got := restored.Feature(ClusterVersion); got != 2 {
+		t.Errorf("got restored level %v, want 2", got)
 	}
-	if restored.Image().Feature(ClusterVersion) != 2 || restored.Image().LevelsAt != m.Image().LevelsAt {
-		t.Errorf("snapshot restored incorrect level %d or LevelsAt %d",
-			restored.Image().Feature(ClusterVersion), restored.Image().LevelsAt)
+	if restored.LevelsAt != m.Image().LevelsAt {
+		t.Errorf("got restored LevelsAt %v, want %v", restored.LevelsAt, m.Image().LevelsAt)
 	}
 }
 
 func TestRegisterRejectsIncompatibleNode(t *testing.T) {
 	m := newMixedVersionMachine(t)
 	applyCommand(t, m, Command{UpdateFeatures: &UpdateFeatures{[]FeatureUpdate{{Name: ClusterVersion, Level: 2}}}})
+
+	// The node's maximum level is below the cluster's level.
 	old := Node{ID: 3, Incarnation: 3, Version: "v1"}
-	if r := applyCommand(t, m, Command{RegisterNode: &RegisterNode{Node: old}}); r.Err == nil ||
-		!strings.Contains(r.Err.Error(), "is at troupe.version 2, but node 3 (version v1) supports 1 to 1") {
-		t.Errorf("register old node: got %v, want an unsupported level error", r.Err)
+	r := applyCommand(t, m, Command{RegisterNode: &RegisterNode{Node: old}})
+	const want = "is at troupe.version 2, but node 3 (version v1) supports 1 to 1"
+	if r.Err == nil || !strings.Contains(r.Err.Error(), want) {
+		t.Errorf("register old node: got error %v, want it to contain %q", r.Err, want)
 	}
+
+	// The node's minimum level is above the cluster's level.
 	future := Node{
 		ID:          3,
 		Incarnation: 3,
@@ -86,9 +93,10 @@ func TestRegisterRejectsIncompatibleNode(t *testing.T) {
 	if r := applyCommand(t, m, Command{RegisterNode: &RegisterNode{Node: future}}); r.Err == nil {
 		t.Error("node whose minimum level exceeds the cluster level was registered")
 	}
+
 	future.Features[ClusterVersion] = LevelRange{Min: 2, Max: 9}
 	if r := applyCommand(t, m, Command{RegisterNode: &RegisterNode{Node: future}}); r.Err != nil {
-		t.Error(r.Err)
+		t.Errorf("register node that supports the cluster's level: %v", r.Err)
 	}
 }
 
@@ -105,6 +113,7 @@ func TestMachineStopsAtUnsupportedLevel(t *testing.T) {
 		}
 		return m
 	}
+
 	for name, c := range map[string]Command{
 		"a level":   {UpdateFeatures: &UpdateFeatures{[]FeatureUpdate{{Name: ClusterVersion, Level: maxLevel + 1}}}},
 		"a feature": {UpdateFeatures: &UpdateFeatures{[]FeatureUpdate{{Name: "more", Level: 1}}}},
@@ -119,36 +128,44 @@ func TestMachineStopsAtUnsupportedLevel(t *testing.T) {
 			m.image.ClusterID = ""
 		}
 		before := m.Image()
-		data, err := c.Encode()
-		if err != nil {
-			t.Fatal(err)
+
+		result, err := m.Apply(8, 1, mustEncode(t, c))
+
+		const remedy = "start this node with a build that supports"
+		if err == nil || !strings.Contains(err.Error(), remedy) {
+			t.Errorf("%s: got result %+v and error %v, want an error containing %q", name, result, err, remedy)
 		}
-		if r, err := m.Apply(8, 1, data); err == nil ||
-			!strings.Contains(err.Error(), "start this node with a build that supports") || m.Image() != before {
-			t.Errorf("%s: %+v, %v", name, r, err)
+		if m.Image() != before {
+			t.Errorf("%s: got image %+v, want the unchanged %+v", name, m.Image(), before)
 		}
 	}
+
+	// The same applies to snapshots.
 	m := newer()
 	applyCommand(t, m, Command{
 		UpdateFeatures: &UpdateFeatures{[]FeatureUpdate{{Name: ClusterVersion, Level: maxLevel}}},
 	})
 	snapshot := m.Snapshot()
 	m.image.Levels = map[string]int16{ClusterVersion: maxLevel + 1}
-	unsupported, fresh := m.Snapshot(), NewMachine()
-	if err := fresh.Restore(snapshot); err != nil {
-		t.Error(err)
-	}
-	if before := fresh.Image(); fresh.Restore(unsupported) == nil || fresh.Image() != before {
+	unsupported := m.Snapshot()
+	fresh := mustRestore(t, snapshot)
+	before := fresh.Image()
+
+	if err := fresh.Restore(unsupported); err == nil {
 		t.Error("snapshot at an unsupported level was restored")
+	}
+	if fresh.Image() != before {
+		t.Errorf("got image %+v after a failed restore, want the unchanged %+v", fresh.Image(), before)
 	}
 }
 
 // An update that no node supports is rejected without stopping the state machine.
 func TestUpdateFeaturesRejectsUnknownFeature(t *testing.T) {
 	m := newMixedVersionMachine(t)
-	if r := applyCommand(t, m, Command{
-		UpdateFeatures: &UpdateFeatures{[]FeatureUpdate{{Name: "more", Level: 1}}},
-	}); r.Err == nil {
+
+	r := applyCommand(t, m, Command{UpdateFeatures: &UpdateFeatures{[]FeatureUpdate{{Name: "more", Level: 1}}}})
+
+	if r.Err == nil {
 		t.Error("unknown feature was accepted")
 	}
 }

@@ -2,7 +2,10 @@ package metadata
 
 import (
 	"fmt"
+	"strings"
 	"testing"
+
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/storage"
@@ -26,6 +29,7 @@ func newFixture(t testing.TB, n int) *fixture {
 	h.mustApply(Command{
 		FormCluster: &FormCluster{ClusterID: "cluster", InitialNodes: initialNodes, Levels: LatestLevels()},
 	})
+
 	var nodes []NodeID
 	for id := range n {
 		h.mustApply(registerCommand(NodeID(id+1), initialIncarnation(NodeID(id+1))))
@@ -46,13 +50,36 @@ func registerCommand(n NodeID, incarnation uint64) Command {
 	}
 }
 
+func mustEncode(t testing.TB, c Command) []byte {
+	t.Helper()
+	data, err := c.Encode()
+	if err != nil {
+		t.Fatalf("encode %+v: %v", c, err)
+	}
+	return data
+}
+
+// mustRestore returns a new machine with the state of the snapshot.
+func mustRestore(t testing.TB, snapshot []byte) *Machine {
+	t.Helper()
+	m := NewMachine()
+	if err := m.Restore(snapshot); err != nil {
+		t.Fatalf("restore snapshot: %v", err)
+	}
+	return m
+}
+
+func expectSameImage(t testing.TB, restored, original *Machine) {
+	t.Helper()
+	if !restored.Image().Equal(original.Image()) {
+		t.Errorf("restored image differs: got\n%s\nwant\n%s", restored.Snapshot(), original.Snapshot())
+	}
+}
+
 // apply encodes and applies a command.
 func (f *fixture) apply(c Command) Result {
 	f.t.Helper()
-	data, err := c.Encode()
-	if err != nil {
-		f.t.Fatal(err)
-	}
+	data := mustEncode(f.t, c)
 	f.index++
 	r, err := f.m.Apply(f.index, 1, data)
 	if err != nil {
@@ -74,6 +101,7 @@ func (f *fixture) mustReject(c Command) *protocol.Error {
 	f.t.Helper()
 	before := f.m.Image()
 	r := f.apply(c)
+
 	if r.Err == nil {
 		f.t.Fatalf("command was accepted, want an error: %+v", c)
 	}
@@ -81,6 +109,22 @@ func (f *fixture) mustReject(c Command) *protocol.Error {
 		f.t.Fatalf("rejected command (%v) changed the image", r.Err)
 	}
 	return r.Err
+}
+
+// mustRejectWithCode is mustReject for a specific Kafka error.
+func (f *fixture) mustRejectWithCode(c Command, want *kerr.Error) {
+	f.t.Helper()
+	if err := f.mustReject(c); err.Kafka != want {
+		f.t.Errorf("got rejection %q with code %v, want %v", err, err.Kafka, want)
+	}
+}
+
+// mustRejectWithText is mustReject for an error whose message contains want.
+func (f *fixture) mustRejectWithText(c Command, want string) {
+	f.t.Helper()
+	if err := f.mustReject(c); !strings.Contains(err.Error(), want) {
+		f.t.Fatalf("got rejection %q, want it to contain %q", err, want)
+	}
 }
 
 // partition returns partition 0 of topic "t".
@@ -124,6 +168,7 @@ func formatReplicas(p *Partition) string {
 			s += "?"
 		}
 	}
+
 	for at, r := range p.Leaving {
 		if at == 0 {
 			s += " |"

@@ -226,6 +226,7 @@ func checkGolden(t *testing.T, name string, b []byte) []byte {
 			t.Fatal(err)
 		}
 	}
+
 	want, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)
@@ -241,27 +242,30 @@ func TestGoldenCommands(t *testing.T) {
 	kinds := map[operation]bool{}
 	for _, name := range slices.Sorted(maps.Keys(sampleCommands())) {
 		c := sampleCommands()[name]
-		data, err := c.Encode()
-		if err != nil {
-			t.Fatal(err)
-		}
+		data := mustEncode(t, c)
 		kinds[c.operation()] = true
+
 		decoded, err := Decode(checkGolden(t, name, data))
 		if err != nil {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: decode: %v", name, err)
 			continue
 		}
+
+		// Without the original bytes, Encode must use the decoded fields.
 		decoded.raw = nil
-		if again, err := decoded.Encode(); err != nil || !bytes.Equal(again, data) {
-			t.Errorf("%s: round trip produced %s (%v)", name, again, err)
+		again, err := decoded.Encode()
+		if err != nil {
+			t.Errorf("%s: encode again: %v", name, err)
+		} else if !bytes.Equal(again, data) {
+			t.Errorf("%s: round trip produced %s, want %s", name, again, data)
 		}
 	}
 }
 
 func TestGoldenSnapshot(t *testing.T) {
 	b := checkGolden(t, "snapshot", newPopulatedFixture(t).m.Snapshot())
-	m := NewMachine()
-	if err := m.Restore(b); err != nil || !bytes.Equal(m.Snapshot(), b) {
-		t.Errorf("round trip: error %v, got %s", err, m.Snapshot())
+
+	if got := mustRestore(t, b).Snapshot(); !bytes.Equal(got, b) {
+		t.Errorf("round trip: got\n%s\nwant\n%s", got, b)
 	}
 }

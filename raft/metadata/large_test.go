@@ -17,12 +17,15 @@ func TestEncodeRejectsOversizedCommand(t *testing.T) {
 			CreateTopic: &CreateTopic{Name: "t", Configs: map[string]string{"retention.ms": strings.Repeat("1", n)}},
 		}
 	}
-	if b, err := command(MaxCommandBytes - 1000).Encode(); err != nil || len(b) > storage.MaxEntryBytes {
-		t.Errorf("%d bytes: %v", len(b), err)
+
+	encoded := mustEncode(t, *command(MaxCommandBytes - 1000))
+	if len(encoded) > storage.MaxEntryBytes {
+		t.Errorf("got a command of %d bytes, want at most %d", len(encoded), storage.MaxEntryBytes)
 	}
+
 	for _, n := range []int{MaxCommandBytes, storage.MaxEntryBytes} {
 		if _, err := command(n).Encode(); !errors.Is(err, kerr.PolicyViolation) {
-			t.Errorf("a value of %d bytes: %v", n, err)
+			t.Errorf("a value of %d bytes: got error %v, want POLICY_VIOLATION", n, err)
 		}
 	}
 }

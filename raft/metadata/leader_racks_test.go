@@ -12,10 +12,10 @@ func TestLeaderRacksPrecedence(t *testing.T) {
 	override := func(racks string) map[string]string { return map[string]string{configdef.TopicLeaderRacks: racks} }
 
 	for name, c := range map[string]struct{ got, want LeaderRacks }{
-		"default":        {image.LeaderRacks(nil), LeaderRacks{"a", "b"}},
-		"override":       {image.LeaderRacks(override("c")), LeaderRacks{"c"}},
-		"empty override": {image.LeaderRacks(override("")), nil},
-		"metadata group": {image.LeaderRacksOf(&Partition{RaftGroup: MetaRaftGroup}), nil},
+		"default":        {got: image.LeaderRacks(nil), want: LeaderRacks{"a", "b"}},
+		"override":       {got: image.LeaderRacks(override("c")), want: LeaderRacks{"c"}},
+		"empty override": {got: image.LeaderRacks(override("")), want: nil},
+		"metadata group": {got: image.LeaderRacksOf(&Partition{RaftGroup: MetaRaftGroup}), want: nil},
 	} {
 		if !slices.Equal(c.got, c.want) {
 			t.Errorf("%s: got racks %v, want %v", name, c.got, c.want)

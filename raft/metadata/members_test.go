@@ -11,15 +11,21 @@ func TestReassignmentLifecycle(t *testing.T) {
 	h := newFixture(t, 4)
 	h.reassign(1, 2, 3)
 	old := h.reportMembers(20, replicaIDs(h.partition().Replicas), nil)
+
+	// The move allocates a new replica ID on node 4.
 	p := h.reassign(1, 2, 4)
 	h.expectReplicas("1 2 4? | 3")
 	joining, leaving := p.Replicas[2].ID, p.Leaving[0].ID
 	if joining <= old.Replicas[2].ID {
-		t.Fatalf("new replica reuses ID %d", joining)
+		t.Fatalf("got ID %d for the new replica, want an ID above %d", joining, old.Replicas[2].ID)
 	}
+
+	// The new replica is pending while it is a learner.
 	one, two := p.Replicas[0].ID, p.Replicas[1].ID
 	h.reportMembers(21, []storage.ReplicaID{one, two, leaving}, []storage.ReplicaID{joining})
 	h.expectReplicas("1 2 4? | 3")
+
+	// Its promotion and the removal of node 3 complete the move.
 	h.reportMembers(23, []storage.ReplicaID{one, two, joining}, nil)
 	h.expectReplicas("1 2 4")
 	if h.partition().IsReconfiguring() {
@@ -32,10 +38,12 @@ func TestStaleMembershipReportIgnored(t *testing.T) {
 	p := h.partition()
 	all := replicaIDs(p.Replicas)
 	h.reportMembers(30, all, nil)
+
 	h.reportMembers(20, all[:2], nil) // a stale report without replica 3
 	if got := replicaIDs(h.partition().Replicas); got[2] != all[2] {
 		t.Fatalf("stale report replaced replica %d with %d", all[2], got[2])
 	}
+
 	h.mustApply(Command{
 		ReportMembership: &ReportMembership{[]MembershipReport{{p.RaftGroup, p.Version + 7, 40, all[:2], nil}}},
 	})
@@ -50,11 +58,13 @@ func TestReassignmentCancelReinstatesReplica(t *testing.T) {
 	h.reportMembers(20, replicaIDs(h.partition().Replicas), nil)
 	p := h.reassign(1, 2, 4)
 	third, fourth := p.Leaving[0].ID, p.Replicas[2].ID
+
 	p = h.reassign(1, 2, 3)
 	h.expectReplicas("1 2 3? | 4")
 	if p.Replicas[2].ID != third {
 		t.Fatalf("got reinstated replica ID %d, want %d", p.Replicas[2].ID, third)
 	}
+
 	one, two := p.Replicas[0].ID, p.Replicas[1].ID
 
 	// The removal has already been applied, so the ID is retired.
@@ -70,19 +80,23 @@ func TestReplaceReplicaAllocatesNewID(t *testing.T) {
 	p := h.partition()
 	lost := p.Replicas[1]
 	replace := Command{ReplaceReplica: &ReplaceReplica{p.RaftGroup, lost.ID}}
+
 	h.mustApply(replace)
 	h.expectReplicas("1 2? 3 | 2!")
 	after := h.partition()
+
 	h.mustApply(replace) // retry after a lost response
-	if got := h.partition(); formatReplicas(got) != formatReplicas(after) || got.Replicas[1] != after.Replicas[1] {
-		t.Fatalf("retry changed %q to %q", formatReplicas(after), formatReplicas(got))
+	h.expectReplicas(formatReplicas(after))
+	if got := h.partition().Replicas[1]; got != after.Replicas[1] {
+		t.Fatalf("got replica %+v after the retry, want the unchanged %+v", got, after.Replicas[1])
 	}
-	if _, ok := h.m.Image().ReplicasOnNode(2, initialIncarnation(2))[p.RaftGroup]; !ok {
+
+	hosted, ok := h.m.Image().ReplicasOnNode(2, initialIncarnation(2))[p.RaftGroup]
+	if !ok {
 		t.Fatal("node 2 has no replica")
 	}
-	if got := h.m.Image().ReplicasOnNode(2,
-		initialIncarnation(2))[p.RaftGroup].Replica.ID; got != after.Replicas[1].ID {
-		t.Fatalf("got replica %d on node 2, want %d", got, after.Replicas[1].ID)
+	if hosted.Replica.ID != after.Replicas[1].ID {
+		t.Fatalf("got node 2's replica %v, want %v", hosted.Replica.ID, after.Replicas[1].ID)
 	}
 }
 
@@ -90,10 +104,9 @@ func TestReplaceReplicaRejectsLastCopy(t *testing.T) {
 	h := newFixture(t, 2)
 	p := h.partition()
 	h.mustApply(Command{ReplaceReplica: &ReplaceReplica{p.RaftGroup, p.Replicas[0].ID}})
-	err := h.mustReject(Command{ReplaceReplica: &ReplaceReplica{p.RaftGroup, p.Replicas[1].ID}})
-	if !strings.Contains(err.Error(), "only copy of the log") {
-		t.Fatal(err)
-	}
+
+	replaceLast := Command{ReplaceReplica: &ReplaceReplica{p.RaftGroup, p.Replicas[1].ID}}
+	h.mustRejectWithText(replaceLast, "only copy of the log")
 }
 
 // During a reassignment, the leaving replica may have the only copy of the log.
@@ -104,6 +117,7 @@ func TestCheckReplaceableDuringReassignment(t *testing.T) {
 	p := h.reassign(2)
 	h.expectReplicas("2? | 1")
 	old, next := p.Leaving[0].ID, p.Replicas[0].ID
+
 	if err := h.m.Image().CheckReplaceable(p, old); err == nil ||
 		!strings.Contains(err.Error(), "only copy of the log") {
 		t.Errorf("last copy: got %v, want a rejection", err)
@@ -111,6 +125,8 @@ func TestCheckReplaceableDuringReassignment(t *testing.T) {
 	if err := h.m.Image().CheckReplaceable(p, next); err != nil {
 		t.Errorf("pending replica: got %v, want nil", err)
 	}
+
+	// Once the new replica votes, the old replica is redundant.
 	h.reportMembers(24, []storage.ReplicaID{old, next}, nil)
 	h.expectReplicas("2 | 1")
 	if err := h.m.Image().CheckReplaceable(h.partition(), old); err != nil {
@@ -124,9 +140,10 @@ func TestReplaceReplicaRejectsLeavingLastCopy(t *testing.T) {
 	h.reportMembers(20, replicaIDs(h.reassign(1).Replicas), nil)
 	p := h.reassign(2)
 	replace := Command{ReplaceReplica: &ReplaceReplica{p.RaftGroup, p.Leaving[0].ID}}
-	if err := h.mustReject(replace); !strings.Contains(err.Error(), "only copy of the log") {
-		t.Error(err)
-	}
+
+	h.mustRejectWithText(replace, "only copy of the log")
+
+	// Once the new replica votes, the old replica is redundant.
 	h.reportMembers(24, []storage.ReplicaID{p.Leaving[0].ID, p.Replicas[0].ID}, nil)
 	h.mustApply(replace)
 	h.expectReplicas("2 | 1!")
@@ -143,18 +160,22 @@ func TestRecoveryResetsReportedIndex(t *testing.T) {
 		Index:     2000,
 		Voters:    replicaIDs(p.Replicas)[:1],
 	}
+
 	h.mustApply(Command{
 		RecordRecovery: &RecordRecovery{
 			Recovery{Lost: []NodeID{2}, RaftGroups: []RecoveredRaftGroup{{RaftGroup: p.RaftGroup, Node: 1}}},
 		},
 	})
 	before := formatReplicas(h.partition())
+
 	h.mustApply(Command{ReportMembership: &ReportMembership{[]MembershipReport{late}}})
 	if got := formatReplicas(h.partition()); got != before {
 		t.Errorf("report from before the recovery changed %q to %q", before, got)
 	}
-	if h.reportMembers(20, replicaIDs(h.partition().Replicas), nil).IsReconfiguring() {
-		t.Errorf("report after the recovery was ignored: %q", formatReplicas(h.partition()))
+
+	p = h.reportMembers(20, replicaIDs(h.partition().Replicas), nil)
+	if p.IsReconfiguring() {
+		t.Errorf("report after the recovery was ignored: got replicas %q, want none pending", formatReplicas(p))
 	}
 }
 
@@ -168,9 +189,11 @@ func TestReadersNeverCountAsVoters(t *testing.T) {
 		},
 	})
 	h.expectReplicas("1 2 3r?")
+
 	p := h.partition()
 	h.reportMembers(20, replicaIDs(p.Replicas), nil) // still a voter
 	h.expectReplicas("1 2 3r?")
+
 	h.reportMembers(22, replicaIDs(p.Replicas)[:2], replicaIDs(p.Replicas)[2:])
 	h.expectReplicas("1 2 3r")
 }
@@ -180,6 +203,7 @@ func TestAlterReplicasRejectsInvalidTargets(t *testing.T) {
 	raftGroup := h.partition().RaftGroup
 	h.mustApply(Command{RegisterNode: &RegisterNode{Node{ID: 4, Incarnation: 400}}})
 	h.mustApply(Command{DrainNode: &DrainNode{Node: 4}})
+
 	for name, c := range map[string]AlterReplicas{
 		"unknown node":               {RaftGroup: raftGroup, Targets: voterTargets(1, 9)},
 		"duplicate node":             {RaftGroup: raftGroup, Targets: voterTargets(1, 1)},
@@ -208,11 +232,15 @@ func TestAlterReplicasRetryIsNoop(t *testing.T) {
 	h := newFixture(t, 3)
 	raftGroup := h.m.Image().Partition("t", 0).RaftGroup
 	move := Command{AlterReplicas: &AlterReplicas{RaftGroup: raftGroup, Targets: []Target{{Node: 1}, {Node: 2}}}}
-	if image := h.mustApply(move); !move.IsNoop(image) {
+
+	image := h.mustApply(move)
+	if !move.IsNoop(image) {
 		t.Error("IsNoop = false for an applied command")
 	}
+
 	h.mustApply(Command{ReplaceNode: &ReplaceNode{Node: 3, Incarnation: initialIncarnation(3)}})
-	if image := h.mustApply(registerCommand(3, 301)); move.IsNoop(image) {
+	image = h.mustApply(registerCommand(3, 301))
+	if move.IsNoop(image) {
 		t.Error("IsNoop = true although the replica on node 3 is not yet marked as lost")
 	}
 }

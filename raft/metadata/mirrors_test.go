@@ -23,6 +23,13 @@ func sampleMirror() *Mirror {
 	}
 }
 
+func expectWritable(t *testing.T, image *Image, topic string, want bool) {
+	t.Helper()
+	if got := acceptsProduce(image, topic); got != want {
+		t.Errorf("topic %s: got writable = %t, want %t", topic, got, want)
+	}
+}
+
 func TestMirrorLifeCycle(t *testing.T) {
 	h := newFixture(t, 1)
 	create := Command{AlterMirror: &AlterMirror{Name: "m", Create: sampleMirror()}}
@@ -31,6 +38,8 @@ func TestMirrorLifeCycle(t *testing.T) {
 	if text := fmt.Sprintf("%+v", m); strings.Contains(text, "secret") {
 		t.Errorf("formatting discloses credentials: %s", text)
 	}
+
+	// The mirror creates topic u and attaches the existing topic t.
 	alter := func(c AlterMirror) Command {
 		c.Name, c.ID = "m", m.ID
 		return Command{AlterMirror: &c}
@@ -38,35 +47,44 @@ func TestMirrorLifeCycle(t *testing.T) {
 	placement, link := [][]NodeID{{1}}, &TopicMirror{Name: "m"}
 	h.mustApply(Command{CreateTopic: &CreateTopic{Name: "u", ID: TopicID{2}, Placement: placement, Mirror: link}})
 	running := h.mustApply(alter(AlterMirror{Attach: &AttachTopic{ID: h.partition().TopicID, Shared: []int64{5}}}))
-	restored := NewMachine()
-	if err := restored.Restore(h.m.Snapshot()); err != nil || !restored.Image().Equal(running) {
-		t.Errorf("the snapshot does not restore the image: %v", err)
-	}
+	expectSameImage(t, mustRestore(t, h.m.Snapshot()), h.m)
+
+	// A running mirror rejects another mirror's ID, deletion and promotion in a single step.
 	h.mustReject(Command{AlterMirror: &AlterMirror{Name: "m", ID: m.ID + 1, State: MirrorPaused}})
 	h.mustReject(alter(AlterMirror{Delete: true}))
 	h.mustReject(alter(AlterMirror{State: MirrorPromoted}))
 
+	// During promotion, the topics are frozen and the mirror cannot resume.
 	h.mustApply(alter(AlterMirror{State: MirrorPromoting}))
 	grow := Command{CreatePartitions: &CreatePartitions{ID: TopicID{2}, From: 1, Placement: placement}}
 	h.mustReject(grow)
 	h.mustReject(Command{CreateTopic: &CreateTopic{Name: "v", ID: TopicID{3}, Placement: placement, Mirror: link}})
 	h.mustReject(alter(AlterMirror{State: MirrorRunning}))
 
+	// Promotion is final. It makes the topics writable and erases the credentials.
 	h.mustApply(alter(AlterMirror{State: MirrorPromoted}))
 	h.mustApply(grow)
 	promoted := h.mustApply(alter(AlterMirror{State: MirrorPromoting}))
 	for _, name := range []string{"t", "u"} {
-		if acceptsProduce(running, name) || !acceptsProduce(promoted, name) {
-			t.Errorf("topic %s must be writable only after promotion", name)
-		}
+		expectWritable(t, running, name, false)
+		expectWritable(t, promoted, name, true)
 	}
-	if promoted.Mirrors["m"].State != MirrorPromoted || bytes.Contains(h.m.Snapshot(), []byte("secret-")) {
-		t.Errorf("want a promoted mirror without credentials, got %s", h.m.Snapshot())
+	if got := promoted.Mirrors["m"].State; got != MirrorPromoted {
+		t.Errorf("got mirror state %v, want %v", got, MirrorPromoted)
 	}
-	if i := h.mustApply(alter(AlterMirror{Delete: true})); i.Mirrors != nil || i.Topics["u"].Mirror != nil {
-		t.Error("the deleted mirror is still referenced")
+	if snapshot := h.m.Snapshot(); bytes.Contains(snapshot, []byte("secret-")) {
+		t.Errorf("got snapshot %s, want no credentials", snapshot)
 	}
 
+	deleted := h.mustApply(alter(AlterMirror{Delete: true}))
+	if deleted.Mirrors != nil {
+		t.Errorf("got mirrors %v after the deletion, want nil", deleted.Mirrors)
+	}
+	if got := deleted.Topics["u"].Mirror; got != nil {
+		t.Errorf("topic u refers to the deleted mirror: got %+v, want nil", got)
+	}
+
+	// A new mirror can attach the promoted topic again.
 	m = h.mustApply(create).Mirrors["m"]
 	h.mustReject(alter(AlterMirror{Attach: &AttachTopic{ID: h.partition().TopicID}})) // reuses the cutover
 	h.mustApply(alter(AlterMirror{Attach: &AttachTopic{ID: h.partition().TopicID, Cutover: 1}}))
@@ -90,16 +108,24 @@ func TestMirrorPromotionByTopic(t *testing.T) {
 	}
 	h.mustApply(create("first", first))
 	h.mustApply(create("second", second))
+
+	// Promotion freezes only the selected topic.
 	h.mustReject(alter(AlterMirror{Promote: []TopicID{first, h.partition().TopicID}})) // not in the mirror
 	promoting := h.mustApply(alter(AlterMirror{Promote: []TopicID{first}}))
 	h.mustReject(grow(first))
 	h.mustReject(alter(AlterMirror{Recopy: &RecopyPartition{RaftGroup: promoting.Partition("first", 0).RaftGroup}}))
 	h.mustApply(grow(second))
+
+	// Only the promoted topic becomes writable, and only after its release.
 	released := h.mustApply(alter(AlterMirror{Release: []TopicID{first, second}}))
-	if acceptsProduce(promoting, "first") || !acceptsProduce(released, "first") ||
-		acceptsProduce(released, "second") || released.Mirrors["m"].State != MirrorRunning {
-		t.Errorf("only the promoted topic must be writable, after its release: %s", h.m.Snapshot())
+	expectWritable(t, promoting, "first", false)
+	expectWritable(t, released, "first", true)
+	expectWritable(t, released, "second", false)
+	if got := released.Mirrors["m"].State; got != MirrorRunning {
+		t.Errorf("got mirror state %v, want %v", got, MirrorRunning)
 	}
+
+	// The mirror still owns the second topic, and can never copy the first again.
 	h.mustReject(alter(AlterMirror{Delete: true}))
 	h.mustReject(alter(AlterMirror{Attach: &AttachTopic{ID: first}}))
 	h.mustApply(Command{DeleteTopic: &DeleteTopic{ID: first}})

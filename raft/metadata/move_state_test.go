@@ -42,16 +42,19 @@ func TestCancelMoveIsIdempotent(t *testing.T) {
 	h := newMoveFixture(t)
 	h.mustApply(h.operatorMove(1, 4, 5))
 	promoted := h.partition().ReplicaIDs()
+
 	h.mustApply(h.cancelMove())
 	returning := h.reportMembers(10, promoted, nil)
 	h.expectReplicas("1 2? 3? | 4 5")
 	if got := fmt.Sprint(returning.Reassignment()); got != "{[1 2 3 4 5] [2 3] [4 5]}" {
 		t.Errorf("got reassignment %s, want nodes 4 and 5 listed as leaving voters", got)
 	}
+
 	h.mustApply(h.cancelMove())
 	if h.partition() != returning {
 		t.Fatalf("the second cancellation changed the replicas to %s", formatReplicas(h.partition()))
 	}
+
 	h.reportMembers(20, returning.ReplicaIDs(), nil)
 	h.expectReplicas("1 2 3")
 	h.expectMove("none")
@@ -62,10 +65,14 @@ func TestReassignmentListsPromotedReplicaUntilMoveFinishes(t *testing.T) {
 	h := newMoveFixture(t)
 	h.mustApply(h.operatorMove(1, 2, 3, 4, 5))
 	ids := h.partition().ReplicaIDs()
-	if got := fmt.Sprint(h.reportMembers(10, ids[:4], ids[4:]).Reassignment().Adding); got != "[4 5]" {
+
+	during := h.reportMembers(10, ids[:4], ids[4:])
+	if got := fmt.Sprint(during.Reassignment().Adding); got != "[4 5]" {
 		t.Errorf("got added replicas %s during the move, want [4 5]", got)
 	}
-	if got := h.reportMembers(20, ids, nil).Reassignment().Adding; got != nil {
+
+	after := h.reportMembers(20, ids, nil)
+	if got := after.Reassignment().Adding; got != nil {
 		t.Errorf("got added replicas %v after the move, want none", got)
 	}
 }
@@ -85,6 +92,8 @@ func TestCancelMoveRestoresOrigin(t *testing.T) {
 			}})
 			ids := h.partition().ReplicaIDs()
 			h.reportMembers(10, ids[:3], ids[3:])
+
+			// A nil target cancels the current move.
 			for _, nodes := range targets {
 				if nodes == nil {
 					h.mustApply(h.cancelMove())
@@ -95,12 +104,15 @@ func TestCancelMoveRestoresOrigin(t *testing.T) {
 					t.Errorf("the move to %v is not listed", nodes)
 				}
 			}
+
 			h.mustApply(h.cancelMove())
 			p := h.reportMembers(20, ids[:3], ids[3:])
+
 			h.expectReplicas("1 2 3 4r")
-			if p.TargetVoters != 0 || p.Move != nil {
-				t.Errorf("got TargetVoters %d and move %+v, want neither", p.TargetVoters, p.Move)
+			if p.TargetVoters != 0 {
+				t.Errorf("got TargetVoters %v, want 0", p.TargetVoters)
 			}
+			h.expectMove("none")
 		})
 	}
 }
@@ -111,16 +123,18 @@ func TestCancelMoveRejectsFinishedMove(t *testing.T) {
 	p := h.reassign(1, 2, 4)
 	h.mustApply(Command{ReplaceReplica: &ReplaceReplica{p.RaftGroup, p.Replicas[1].ID}})
 	h.reportMembers(10, p.ReplicaIDs(), nil)
-	if err := h.mustReject(h.cancelMove()); err.Kafka != kerr.NoReassignmentInProgress {
-		t.Errorf("got %v, want NO_REASSIGNMENT_IN_PROGRESS", err)
-	}
+
+	h.mustRejectWithCode(h.cancelMove(), kerr.NoReassignmentInProgress)
 }
 
 func TestCancelMoveWaitsForLostOrigin(t *testing.T) {
 	h := newMoveFixture(t)
 	h.reassign(1, 2, 4)
 	h.mustApply(Command{ReplaceNode: &ReplaceNode{Node: 3}})
+
 	h.mustReject(h.cancelMove())
+
+	// With a new disk, node 3 can receive the replica again.
 	h.mustApply(registerCommand(3, 301))
 	h.mustApply(h.cancelMove())
 	h.expectReplicas("1 2 3? | 4 3!")
@@ -128,14 +142,24 @@ func TestCancelMoveWaitsForLostOrigin(t *testing.T) {
 
 func TestMoveRecordsRequester(t *testing.T) {
 	h := newMoveFixture(t)
+
+	// Reordering the replicas is not a move.
 	h.mustApply(h.operatorMove(2, 1, 3))
 	h.expectMove("none")
+
 	h.reassign(2, 1, 4)
 	h.expectMove("[2 1 3] to [2 1 4] by supervisor")
+
+	// An operator takes over the move by requesting the same target.
 	takeOver := h.operatorMove(2, 1, 4)
-	if takeOver.IsNoop(h.m.Image()) || !takeOver.IsNoop(h.mustApply(takeOver)) {
-		t.Error("taking over a move must be a no-op only when it is repeated")
+	if takeOver.IsNoop(h.m.Image()) {
+		t.Error("IsNoop = true for taking over a move, want false")
 	}
+	image := h.mustApply(takeOver)
+	if !takeOver.IsNoop(image) {
+		t.Error("IsNoop = false for a repeated takeover, want true")
+	}
+
 	h.reassign(5, 1, 4) // node 2 is drained
 	h.expectMove("[2 1 3] to [2 1 4] by operator")
 }

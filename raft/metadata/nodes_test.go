@@ -1,6 +1,7 @@
 package metadata
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -10,28 +11,43 @@ import (
 func TestFormClusterVoterCount(t *testing.T) {
 	for initialNodes, want := range map[int]int{1: 1, 2: 2, 3: 3, 4: 3, 5: 5, 7: 5} {
 		h := newFixture(t, initialNodes)
+
 		got := 0
 		for _, r := range h.m.Image().Meta.Replicas {
 			if r.Role == Voter {
 				got++
 			}
 		}
-		if got != want || len(h.m.Image().Meta.Replicas) != initialNodes {
-			t.Errorf("%d initial nodes: got %d voters among %d metadata replicas, want %d",
-				initialNodes, got, len(h.m.Image().Meta.Replicas), want)
+		if got != want {
+			t.Errorf("%d initial nodes: got %d metadata voters, want %d", initialNodes, got, want)
+		}
+		if got := len(h.m.Image().Meta.Replicas); got != initialNodes {
+			t.Errorf("got metadata replica count %v, want %v", got, initialNodes)
 		}
 	}
 }
 
 func TestRegisterAssignsMetadataReplica(t *testing.T) {
 	h := newFixture(t, 3)
+
 	i := h.mustApply(registerCommand(4, 400))
 	p, ok := i.MetaReplicaOnNode(4, 400)
-	if !ok || p.Replica.Role != Reader || !p.Replica.Pending || p.Replica.ID < FirstReplica {
-		t.Fatalf("got metadata replica %+v on node 4, want a pending reader", p.Replica)
+	if !ok {
+		t.Fatal("node 4 has no metadata replica")
 	}
-	if again := h.mustApply(registerCommand(4, 400)); again.Meta.Replicas[3] != i.Meta.Replicas[3] {
-		t.Fatal("registering again changed its replica")
+	if p.Replica.Role != Reader {
+		t.Fatalf("got role %v, want %v", p.Replica.Role, Reader)
+	}
+	if !p.Replica.Pending {
+		t.Fatalf("got replica %+v, want it to be pending", p.Replica)
+	}
+	if p.Replica.ID < FirstReplica {
+		t.Fatalf("got replica ID %d, want at least %d", p.Replica.ID, FirstReplica)
+	}
+
+	again := h.mustApply(registerCommand(4, 400))
+	if got, want := again.Meta.Replicas[3], i.Meta.Replicas[3]; got != want {
+		t.Fatalf("got replica %+v after registering again, want the unchanged %+v", got, want)
 	}
 }
 
@@ -45,18 +61,29 @@ func TestRegisterReplacesUnregisteredBootstrapNode(t *testing.T) {
 	for id := range NodeID(2) {
 		applyCommand(t, m, Command{RegisterNode: &RegisterNode{Node{ID: id + 1, Incarnation: uint64(101 + id)}}})
 	}
-	if unregistered := m.Image().UnregisteredInitialNodes(); len(unregistered) != 1 || unregistered[0] != 3 {
+	if unregistered := m.Image().UnregisteredInitialNodes(); !slices.Equal(unregistered, []NodeID{3}) {
 		t.Fatalf("got unregistered nodes %v, want [3]", unregistered)
 	}
-	if r := applyCommand(t, m, Command{RegisterNode: &RegisterNode{Node{ID: 3, Incarnation: 999}}}); r.Err != nil {
-		t.Fatal(r.Err)
+
+	result := applyCommand(t, m, Command{RegisterNode: &RegisterNode{Node{ID: 3, Incarnation: 999}}})
+	if result.Err != nil {
+		t.Fatalf("register node 3 with a new disk: %v", result.Err)
 	}
+
+	// A new pending voter replaces the lost bootstrap replica.
 	i := m.Image()
-	if r := i.Meta.Replicas[2]; r.Node != 3 || r.Incarnation != 999 || !r.Pending || r.Bootstrap || r.Role != Voter {
-		t.Errorf("got metadata replica %+v on node 3, want a new pending voter", r)
+	if got := formatReplicas(i.Meta); got != "1 2 3? | 3!" {
+		t.Errorf("got metadata replicas %q, want %q", got, "1 2 3? | 3!")
 	}
-	if l := i.Meta.Leaving; len(l) != 1 || l[0].Node != 3 || !l[0].Lost {
-		t.Errorf("got leaving replicas %+v, want the lost replica of node 3", l)
+	replica := i.Meta.Replicas[2]
+	if replica.Incarnation != 999 {
+		t.Errorf("got incarnation %v, want 999", replica.Incarnation)
+	}
+	if replica.Bootstrap {
+		t.Errorf("got bootstrap replica %+v, want a joining replica", replica)
+	}
+	if replica.Role != Voter {
+		t.Errorf("got role %v, want %v", replica.Role, Voter)
 	}
 	if unregistered := i.UnregisteredInitialNodes(); len(unregistered) != 0 {
 		t.Errorf("got unregistered nodes %v, want none", unregistered)
@@ -65,16 +92,17 @@ func TestRegisterReplacesUnregisteredBootstrapNode(t *testing.T) {
 
 func TestRegisterRejectsDuplicateNodeID(t *testing.T) {
 	h := newFixture(t, 3)
-	if err := h.mustReject(registerCommand(2, 777)); !strings.Contains(err.Error(), "taken") {
-		t.Fatal(err)
-	}
+	h.mustRejectWithText(registerCommand(2, 777), "taken")
 }
 
 func TestRegisterPreservesNodeState(t *testing.T) {
 	h := newFixture(t, 3)
 	h.mustApply(Command{SetMaintenance: &SetMaintenance{Node: 2, On: true}})
-	if i := h.mustApply(registerCommand(2, initialIncarnation(2))); i.Nodes[2].State != Maintenance {
-		t.Fatalf("node 2 is %s after it registered again", i.Nodes[2].State)
+
+	i := h.mustApply(registerCommand(2, initialIncarnation(2)))
+
+	if got := i.Nodes[2].State; got != Maintenance {
+		t.Fatalf("got node 2 state %v, want %v", got, Maintenance)
 	}
 }
 
@@ -82,28 +110,29 @@ func TestDecommission(t *testing.T) {
 	h := newFixture(t, 4)
 	h.reassign(1, 2, 3)
 	h.reportMembers(20, replicaIDs(h.partition().Replicas), nil)
+
+	// A draining node cannot be removed while it has a partition replica.
 	h.mustApply(Command{DrainNode: &DrainNode{Node: 3}})
-	if err := h.mustReject(Command{RemoveNode: &RemoveNode{Node: 3}}); !strings.Contains(err.Error(),
-		"still has replicas") {
-		t.Fatal(err)
-	}
+	h.mustRejectWithText(Command{RemoveNode: &RemoveNode{Node: 3}}, "still has replicas")
+
+	// Its metadata vote also prevents the removal.
 	p := h.reassign(1, 2, 4)
 	h.reportMembers(25, replicaIDs(p.Replicas), nil)
-	if err := h.mustReject(Command{RemoveNode: &RemoveNode{Node: 3}}); !strings.Contains(err.Error(),
-		"votes in the metadata") {
-		t.Fatal(err)
-	}
+	h.mustRejectWithText(Command{RemoveNode: &RemoveNode{Node: 3}}, "votes in the metadata")
+
+	// As a metadata reader, it can be removed.
 	targets := []Target{{Node: 1}, {Node: 2}, {Node: 4}, {Node: 3, Role: Reader}}
 	i := h.mustApply(Command{AlterReplicas: &AlterReplicas{RaftGroup: MetaRaftGroup, Targets: targets}})
 	h.reportMetaMembers(30, replicaIDs(i.Meta.Replicas)[:3], replicaIDs(i.Meta.Replicas)[3:])
 	i = h.mustApply(Command{RemoveNode: &RemoveNode{Node: 3}})
-	if i.Nodes[3] != nil || formatReplicas(i.Meta) != "1 2 4 | 3" {
-		t.Fatalf("after the removal node 3 is %v, the metadata %q", i.Nodes[3], formatReplicas(i.Meta))
+	if got := i.Nodes[3]; got != nil {
+		t.Fatalf("got removed node %+v, want nil", got)
 	}
-	if err := h.mustReject(registerCommand(3, initialIncarnation(3))); !strings.Contains(err.Error(),
-		"cannot come back") {
-		t.Fatal(err)
+	if got := formatReplicas(i.Meta); got != "1 2 4 | 3" {
+		t.Fatalf("got metadata replicas %q, want %q", got, "1 2 4 | 3")
 	}
+
+	h.mustRejectWithText(registerCommand(3, initialIncarnation(3)), "cannot come back")
 	h.mustApply(registerCommand(3, 999)) // a new incarnation may reuse the ID
 }
 
@@ -118,20 +147,16 @@ func (f *fixture) reportMetaMembers(index uint64, voters, learners []storage.Rep
 
 func TestDrainRequiresEnoughNodes(t *testing.T) {
 	h := newFixture(t, 3)
-	if err := h.mustReject(Command{DrainNode: &DrainNode{Node: 2}}); !strings.Contains(err.Error(),
-		`topic "t" has 3 replicas`) {
-		t.Fatal(err)
-	}
+	h.mustRejectWithText(Command{DrainNode: &DrainNode{Node: 2}}, `topic "t" has 3 replicas`)
+
 	alone := newFixture(t, 1)
-	if err := alone.mustReject(Command{DrainNode: &DrainNode{Node: 1}}); !strings.Contains(err.Error(),
-		"no other node") {
-		t.Fatal(err)
-	}
+	alone.mustRejectWithText(Command{DrainNode: &DrainNode{Node: 1}}, "no other node")
+
+	// With a fourth node, one node at a time can drain.
 	h.mustApply(registerCommand(4, 400))
 	h.mustApply(Command{DrainNode: &DrainNode{Node: 2}})
-	if err := h.mustReject(Command{DrainNode: &DrainNode{Node: 3}}); !strings.Contains(err.Error(), "only 2 nodes") {
-		t.Fatal(err)
-	}
+	h.mustRejectWithText(Command{DrainNode: &DrainNode{Node: 3}}, "only 2 nodes")
+
 	h.mustApply(Command{DrainNode: &DrainNode{Node: 2, Cancel: true}})
 	h.mustReject(Command{DrainNode: &DrainNode{Node: 2, Cancel: true}})
 	h.mustApply(Command{DrainNode: &DrainNode{Node: 3}})
@@ -140,20 +165,31 @@ func TestDrainRequiresEnoughNodes(t *testing.T) {
 func TestReplaceNodeAllowsNewIncarnation(t *testing.T) {
 	h := newFixture(t, 3)
 	old := h.m.Image().Meta.Replicas[1]
+
 	h.mustApply(Command{ReplaceNode: &ReplaceNode{Node: 2, Incarnation: initialIncarnation(2)}})
-	if err := h.mustReject(registerCommand(2, initialIncarnation(2))); !strings.Contains(err.Error(), "declared lost") {
-		t.Fatal(err)
-	}
+	h.mustRejectWithText(registerCommand(2, initialIncarnation(2)), "declared lost")
+
+	// Registering with a new disk replaces the metadata replica immediately.
 	i := h.mustApply(registerCommand(2, 222))
 	if i.Nodes[2].State != Active {
 		t.Fatalf("got node 2 state %s, want active", i.Nodes[2].State)
 	}
-	if formatReplicas(i.Meta) != "1 2? 3 | 2!" || i.Meta.Replicas[1].ID == old.ID || i.Meta.Replicas[1].Role != Voter {
-		t.Fatalf("unexpected metadata replicas %q: %+v replaced by %+v",
-			formatReplicas(i.Meta), old, i.Meta.Replicas[1])
+	if got := formatReplicas(i.Meta); got != "1 2? 3 | 2!" {
+		t.Fatalf("got metadata replicas %q, want %q", got, "1 2? 3 | 2!")
 	}
-	if !i.IsReplicaLost(h.partition().Replicas[1]) || len(i.ReplicasOnNode(2, 222)) != 0 {
+	if i.Meta.Replicas[1].ID == old.ID {
+		t.Fatalf("got the old replica ID %d, want a new ID", old.ID)
+	}
+	if got := i.Meta.Replicas[1].Role; got != Voter {
+		t.Fatalf("got role %v, want %v", got, Voter)
+	}
+
+	// The partition replica is lost until a reassignment replaces it.
+	if !i.IsReplicaLost(h.partition().Replicas[1]) {
 		t.Fatal("replica on the old disk is not reported as lost")
+	}
+	if got := i.ReplicasOnNode(2, 222); len(got) != 0 {
+		t.Fatalf("got replicas %v on the new disk, want none", got)
 	}
 	h.reassign(1, 2, 3)
 	h.expectReplicas("1 2? 3 | 2!")
@@ -163,24 +199,30 @@ func TestDrainLostNode(t *testing.T) {
 	h := newFixture(t, 4)
 	h.reassign(1, 2, 3)
 	h.mustApply(Command{ReplaceNode: &ReplaceNode{Node: 3}})
+
 	h.mustApply(Command{DrainNode: &DrainNode{Node: 3}})
 	if !h.m.Image().IsReplicaLost(h.partition().Replicas[2]) {
 		t.Fatal("draining cleared the lost state")
 	}
-	if i := h.mustApply(Command{DrainNode: &DrainNode{Node: 3, Cancel: true}}); i.Nodes[3].State != Replacing {
-		t.Fatalf("got node 3 state %s, want replacing", i.Nodes[3].State)
+
+	i := h.mustApply(Command{DrainNode: &DrainNode{Node: 3, Cancel: true}})
+	if got := i.Nodes[3].State; got != Replacing {
+		t.Fatalf("got node 3 state %v, want %v", got, Replacing)
 	}
 }
 
 func TestNodeCommandsRejectInvalidNodes(t *testing.T) {
 	h := newFixture(t, 1)
-	for _, c := range []Command{
-		{SetMaintenance: &SetMaintenance{Node: 9}}, {DrainNode: &DrainNode{Node: 9}},
-		{ReplaceNode: &ReplaceNode{Node: 9}}, {RemoveNode: &RemoveNode{Node: 9}},
-		{ReplaceNode: &ReplaceNode{Node: 1}}, {RemoveNode: &RemoveNode{Node: 1}},
-	} {
-		h.mustReject(c)
-	}
+
+	// Node 9 does not exist.
+	h.mustReject(Command{SetMaintenance: &SetMaintenance{Node: 9}})
+	h.mustReject(Command{DrainNode: &DrainNode{Node: 9}})
+	h.mustReject(Command{ReplaceNode: &ReplaceNode{Node: 9}})
+	h.mustReject(Command{RemoveNode: &RemoveNode{Node: 9}})
+
+	// Node 1 is the only node.
+	h.mustReject(Command{ReplaceNode: &ReplaceNode{Node: 1}})
+	h.mustReject(Command{RemoveNode: &RemoveNode{Node: 1}})
 }
 
 func TestDrainRejectionNamesReadReplicas(t *testing.T) {

@@ -16,6 +16,8 @@ func TestOwnersPersist(t *testing.T) {
 	h := newFixture(t, 1)
 	id, placement := TopicID{2}, [][]NodeID{{1}}
 	create := Command{CreateTopic: &CreateTopic{Name: "u", ID: id, Placement: placement}}
+
+	// Command n has caller n, starting at 1, so each owner identifies the command that set it.
 	for n, c := range []Command{
 		create, create,
 		{CreatePartitions: &CreatePartitions{ID: id, From: 1, Placement: placement}},
@@ -27,26 +29,36 @@ func TestOwnersPersist(t *testing.T) {
 		c.Caller.ID = fairshare.ID(n + 1)
 		h.mustApply(c)
 	}
-	restored := NewMachine()
-	if err := restored.Restore(h.m.Snapshot()); err != nil {
-		t.Fatal(err)
+
+	restored := mustRestore(t, h.m.Snapshot()).Image()
+	topic := restored.Topics["u"]
+	if got := topic.PartitionOwner(0); got != 1 {
+		t.Errorf("got partition 0 owner %v, want 1", got)
 	}
-	u := restored.Image().Topics["u"]
-	got := fmt.Sprint(u.PartitionOwner(0), u.PartitionOwner(1), u.Owner, restored.Image().GroupOwners)
-	if want := "1 3 4 map[g:5]"; got != want {
-		t.Errorf("got owners %s, want %s", got, want)
+	if got := topic.PartitionOwner(1); got != 3 {
+		t.Errorf("got partition 1 owner %v, want 3", got)
+	}
+	if topic.Owner != 4 {
+		t.Errorf("got topic owner %v, want 4", topic.Owner)
+	}
+	if got := fmt.Sprint(restored.GroupOwners); got != "map[g:5]" {
+		t.Errorf("got group owners %q, want %q", got, "map[g:5]")
 	}
 }
 
 func TestTenantIsolationGroupConfigs(t *testing.T) {
-	h, mallory := newFixture(t, 1), fairshare.Tenant{ID: 1}
+	h := newFixture(t, 1)
+	mallory := fairshare.Tenant{ID: 1}
 	i := h.mustApply(configureGroup(mallory, "first", new("1")))
 	for n := range maxGroupsWithConfigs - 2 { // Commands would take quadratic time.
 		i.GroupConfigs[fmt.Sprint(n)], i.GroupOwners[fmt.Sprint(n)] = i.GroupConfigs["first"], mallory.ID
 	}
 	i.groupValues = parseConfigs(configdef.Group, i.GroupConfigs)
+
 	h.mustApply(configureGroup(mallory, "last", new("1")))
 	h.mustReject(configureGroup(mallory, "excess", new("1")))
+
+	// The limit affects neither other tenants nor changes to existing groups.
 	h.mustApply(configureGroup(fairshare.Tenant{ID: 2}, "alice", new("1")))
 	h.mustApply(configureGroup(fairshare.Tenant{ID: 3, Admin: true}, "admin", new("1")))
 	h.mustApply(configureGroup(mallory, "last", new("2")))

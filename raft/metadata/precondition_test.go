@@ -23,15 +23,19 @@ func TestConfigPreconditionEnforced(t *testing.T) {
 	} {
 		h := newFixture(t, 1)
 		h.mustApply(createTopicCommand("based", 9, []NodeID{1}))
+
 		for actual := range values {
 			for expected := range values {
 				h.mustApply(alter(map[string]*string{"x": values[actual]}, nil))
 				err := h.apply(alter(map[string]*string{"y": new("b")},
 					ConfigPrecondition{"x": values[expected]})).Err
-				if want := actual != expected; (err != nil) != want ||
-					want && !errors.Is(err, ErrConfigConflict) {
-					t.Errorf("%s, value %d, precondition %d: unexpected result %v",
-						resource, actual, expected, err)
+
+				conflicts := actual != expected
+				if conflicts && (err == nil || !errors.Is(err, ErrConfigConflict)) {
+					t.Errorf("%s, value %d, precondition %d: got %v, want a conflict", resource, actual, expected, err)
+				}
+				if !conflicts && err != nil {
+					t.Errorf("%s, value %d: got %v for a true precondition, want nil", resource, actual, err)
 				}
 			}
 		}
@@ -39,7 +43,8 @@ func TestConfigPreconditionEnforced(t *testing.T) {
 }
 
 func TestNodeSettingsLimit(t *testing.T) {
-	h, node := newFixture(t, 1), DefaultNode
+	h := newFixture(t, 1)
+	node := DefaultNode
 	set := func(from, to int, value *string) Command {
 		c := &AlterConfigs{Node: &node, Set: map[string]*string{}}
 		for n := from; n < to; n++ {
@@ -47,11 +52,12 @@ func TestNodeSettingsLimit(t *testing.T) {
 		}
 		return Command{AlterConfigs: c}
 	}
+
 	h.mustReject(set(0, maxNodeSettings+1, new("a")))
 	h.mustApply(set(0, maxNodeSettings, new("a")))
+
+	// Deleting a setting frees exactly one slot.
 	h.mustApply(set(0, 1, nil))
 	h.mustApply(set(0, 1, new("a")))
-	if err := h.mustReject(set(maxNodeSettings, maxNodeSettings+1, new("a"))); !errors.Is(err, kerr.InvalidConfig) {
-		t.Error(err)
-	}
+	h.mustRejectWithCode(set(maxNodeSettings, maxNodeSettings+1, new("a")), kerr.InvalidConfig)
 }

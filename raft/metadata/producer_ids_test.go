@@ -16,17 +16,16 @@ func TestProducerIDBlocksDifferBetweenClusters(t *testing.T) {
 			blocks = append(blocks, h.apply(ProducerIDBlockCommand(random.Uint64())).FirstProducerID)
 		}
 	}
+
 	for range 10 {
 		original := newFixture(t, 1)
 		original.mustApply(BarrierCommand())
 		reserve(original)
-		copied := &fixture{t: t, m: NewMachine(), index: original.index}
-		if err := copied.m.Restore(original.m.Snapshot()); err != nil {
-			t.Fatal(err)
-		}
+		copied := &fixture{t: t, m: mustRestore(t, original.m.Snapshot()), index: original.index}
 		reserve(original)
 		reserve(copied)
 	}
+
 	slices.Sort(blocks)
 	next := int64(minProducerID) // Lower IDs are left to Kafka.
 	for _, first := range blocks {
@@ -40,7 +39,10 @@ func TestProducerIDBlocksDifferBetweenClusters(t *testing.T) {
 func TestProducerIDGapsDoNotOverflow(t *testing.T) {
 	h := newFixture(t, 1)
 	h.mustApply(Command{AllocateProducerIDs: &AllocateProducerIDs{Count: contiguousProducerIDs}})
-	if first := h.apply(ProducerIDBlockCommand(math.MaxUint64)).FirstProducerID; first != contiguousProducerIDs {
-		t.Errorf("the block begins at %d, want no gap", first)
+
+	result := h.apply(ProducerIDBlockCommand(math.MaxUint64))
+
+	if result.FirstProducerID != contiguousProducerIDs {
+		t.Errorf("got first producer ID %v, want %v", result.FirstProducerID, contiguousProducerIDs)
 	}
 }

@@ -1,7 +1,6 @@
 package metadata
 
 import (
-	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -14,36 +13,36 @@ func alterQuotaCommand(user string, set map[string]*float64) Command {
 }
 
 func TestClientQuotas(t *testing.T) {
-	h, rate := newFixture(t, 1), 1024.5
+	h := newFixture(t, 1)
+	rate := 1024.5
 	h.mustApply(alterQuotaCommand("a", map[string]*float64{"producer_byte_rate": &rate, "consumer_byte_rate": &rate}))
 	h.mustApply(alterQuotaCommand(DefaultEntity, map[string]*float64{"producer_byte_rate": &rate}))
 	before := h.m.Image().Quotas
+
+	// A nil value deletes one limit, and only in the new image.
 	h.mustApply(alterQuotaCommand("a", map[string]*float64{"producer_byte_rate": nil}))
-	if got := fmt.Sprint(
-		h.m.Image().Quotas.All()); got != "[{{\x00   } map[producer_byte_rate:1024.5] } {{a   } map[consumer_byte_rate:1024.5] }]" {
-		t.Errorf("%q", got)
+	const want = "[{{\x00   } map[producer_byte_rate:1024.5] } {{a   } map[consumer_byte_rate:1024.5] }]"
+	if got := fmt.Sprint(h.m.Image().Quotas.All()); got != want {
+		t.Errorf("got quotas %q, want %q", got, want)
 	}
-	if len(before.ByEntity[QuotaEntity{User: "a"}].Limits) != 2 {
-		t.Error("previous quotas were mutated")
+	if got := before.ByEntity[QuotaEntity{User: "a"}].Limits; len(got) != 2 {
+		t.Errorf("previous quotas were mutated: got %v, want 2 limits", got)
 	}
-	restored := NewMachine()
-	if err := restored.Restore(checkGolden(t, "snapshot-quotas", h.m.Snapshot())); err != nil ||
-		!restored.Image().Equal(h.m.Image()) {
-		t.Errorf("restored as %+v (%v)", restored.Image().Quotas, err)
-	}
+
+	expectSameImage(t, mustRestore(t, checkGolden(t, "snapshot-quotas", h.m.Snapshot())), h.m)
+
 	h.mustApply(alterQuotaCommand("a", map[string]*float64{"consumer_byte_rate": nil, "none": nil}))
-	if h.mustApply(alterQuotaCommand(DefaultEntity, map[string]*float64{"producer_byte_rate": nil})).Quotas != nil {
-		t.Error("Quotas is non-nil after deleting all quotas")
+	image := h.mustApply(alterQuotaCommand(DefaultEntity, map[string]*float64{"producer_byte_rate": nil}))
+	if image.Quotas != nil {
+		t.Errorf("got %+v after deleting all quotas, want nil", image.Quotas)
 	}
-	if err := h.mustReject(alterQuotaCommand(strings.Repeat("u", maxQuotaNamesBytes+1),
-		map[string]*float64{"x": &rate})); !errors.Is(err, kerr.PolicyViolation) {
-		t.Error(err)
-	}
+
+	// Both the name length and the number of quotas are limited.
+	longName := strings.Repeat("u", maxQuotaNamesBytes+1)
+	h.mustRejectWithCode(alterQuotaCommand(longName, map[string]*float64{"x": &rate}), kerr.PolicyViolation)
 	many := &AlterClientQuotas{make([]QuotaChange, MaxQuotas+1)}
 	for at := range many.Entries {
 		many.Entries[at] = QuotaChange{Entity: QuotaEntity{User: fmt.Sprint(at)}, Set: map[string]*float64{"x": &rate}}
 	}
-	if err := h.mustReject(Command{AlterClientQuotas: many}); !errors.Is(err, kerr.PolicyViolation) {
-		t.Error(err)
-	}
+	h.mustRejectWithCode(Command{AlterClientQuotas: many}, kerr.PolicyViolation)
 }

@@ -44,6 +44,7 @@ func newClusterModel(t *rapid.T) *clusterModel {
 		owners:       map[storage.ReplicaID]string{},
 		incarnations: map[NodeID]uint64{},
 	}
+
 	initialNodes := map[NodeID]uint64{}
 	for n := range NodeID(3) {
 		w.incarnations[n], initialNodes[n] = uint64(n)+1, uint64(n)+1
@@ -58,6 +59,7 @@ func newClusterModel(t *rapid.T) *clusterModel {
 func (m *clusterModel) step() {
 	i := m.m.Image()
 	node := func() NodeID { return NodeID(rapid.IntRange(0, 6).Draw(m.t, "node")) }
+
 	switch rapid.IntRange(0, 11).Draw(m.t, "action") {
 	case 0:
 		n := node()
@@ -65,6 +67,7 @@ func (m *clusterModel) step() {
 			m.incarnations[n] += 10
 		}
 		m.apply(registerCommand(n, max(m.incarnations[n], uint64(n)+1)))
+
 	case 1:
 		m.topics++
 		m.apply(Command{
@@ -74,23 +77,29 @@ func (m *clusterModel) step() {
 				Placement: [][]NodeID{m.drawNodes("placement")},
 			},
 		})
+
 	case 2, 3, 4:
 		targets := voterTargets(m.drawNodes("targets")...)
 		for at := range targets {
 			targets[at].Role = Role(rapid.SampledFrom([]int{0, 0, 0, 1}).Draw(m.t, "role"))
 		}
 		m.apply(Command{AlterReplicas: &AlterReplicas{RaftGroup: m.drawRaftGroup(), Targets: targets}})
+
 	case 5, 6, 7:
 		m.advanceMembership()
+
 	case 8:
 		if p := i.RaftGroup(m.drawRaftGroup()); p != nil && len(p.Replicas) > 0 {
 			r := rapid.SampledFrom(p.Members()).Draw(m.t, "lost")
 			m.apply(Command{ReplaceReplica: &ReplaceReplica{p.RaftGroup, r.ID}})
 		}
+
 	case 9:
 		m.apply(Command{DrainNode: &DrainNode{node(), rapid.Bool().Draw(m.t, "cancel")}})
+
 	case 10:
 		m.apply(Command{ReplaceNode: &ReplaceNode{Node: node()}})
+
 	case 11:
 		m.apply(Command{RemoveNode: &RemoveNode{node()}})
 	}
@@ -112,6 +121,7 @@ func (m *clusterModel) advanceMembership() {
 	if p == nil {
 		return
 	}
+
 	now := m.memberships[p.RaftGroup]
 	before := *now
 	next := MembershipReport{RaftGroup: p.RaftGroup, Version: p.Version, Index: now.Index + 1}
@@ -126,6 +136,7 @@ func (m *clusterModel) advanceMembership() {
 		next.Voters = now.Voters
 	}
 	*now = next
+
 	report := next
 	if rapid.Bool().Draw(m.t, "late") {
 		report = before
@@ -139,6 +150,7 @@ func (m *clusterModel) apply(c Command) {
 	if err != nil {
 		m.t.Fatal(err)
 	}
+
 	before, snapshotBefore := m.m.Image(), m.m.Snapshot()
 	m.index++
 	result, err := m.m.Apply(m.index, 1, data)
@@ -146,6 +158,7 @@ func (m *clusterModel) apply(c Command) {
 		m.t.Fatal(err)
 	}
 	after := m.m.Image()
+
 	if old := (&Machine{image: before}).Snapshot(); !bytes.Equal(old, snapshotBefore) {
 		m.t.Fatalf("%s mutated the previous image", data)
 	}
@@ -162,10 +175,15 @@ func (m *clusterModel) apply(c Command) {
 			}
 		}
 	}
+
 	restored := NewMachine()
-	if err := restored.Restore(m.m.Snapshot()); err != nil || !restored.Image().Equal(after) {
-		m.t.Fatalf("after %s: snapshot round trip changed the image (%v)", data, err)
+	if err := restored.Restore(m.m.Snapshot()); err != nil {
+		m.t.Fatalf("after %s: restore snapshot: %v", data, err)
 	}
+	if !restored.Image().Equal(after) {
+		m.t.Fatalf("after %s: restored image differs: got\n%s\nwant\n%s", data, restored.Snapshot(), m.m.Snapshot())
+	}
+
 	m.checkImage(after, data)
 	m.checkDiff(before, after, data)
 	m.checkDiff(after, before, data)
@@ -211,6 +229,7 @@ func (m *clusterModel) checkImage(i *Image, last []byte) {
 		}
 	}
 	m.checkPartition(i, i.Meta, last)
+
 	for id, n := range i.Nodes {
 		if _, ok := i.MetaReplicaOnNode(id, n.Incarnation); !ok && n.State != Replacing {
 			m.t.Fatalf("after %s node %d has no replica of the metadata", last, id)
@@ -225,11 +244,16 @@ func (m *clusterModel) checkPartition(i *Image, p *Partition, last []byte) {
 	if m.memberships[p.RaftGroup] == nil {
 		m.memberships[p.RaftGroup] = &MembershipReport{RaftGroup: p.RaftGroup, Index: 10, Voters: p.InitialReplicas}
 	}
+
+	// The target has a voter, no lost replica and at most one replica per node.
 	taken := map[NodeID]bool{}
 	votes := 0
 	for _, r := range p.Replicas {
-		if taken[r.Node] || r.Lost {
-			m.t.Fatalf("after %s: %s has a duplicate node or a lost target replica: %+v", last, p.Topic, p.Replicas)
+		if taken[r.Node] {
+			m.t.Fatalf("after %s: %s has two replicas on node %d: %+v", last, p.Topic, r.Node, p.Replicas)
+		}
+		if r.Lost {
+			m.t.Fatalf("after %s: %s has the lost target replica %+v", last, p.Topic, r)
 		}
 		taken[r.Node] = true
 		if r.Role == Voter {
@@ -239,15 +263,24 @@ func (m *clusterModel) checkPartition(i *Image, p *Partition, last []byte) {
 	if votes == 0 {
 		m.t.Fatalf("after %s: no voters: %+v", last, p.Replicas)
 	}
+
+	// Replica IDs are allocated before use and never reused.
 	seen := map[storage.ReplicaID]bool{}
 	for _, r := range p.Members() {
 		owner := fmt.Sprint(p.RaftGroup, r.Node, r.Incarnation)
-		if seen[r.ID] || m.owners[r.ID] != "" && m.owners[r.ID] != owner ||
-			r.ID >= i.NextReplica && p.RaftGroup != MetaRaftGroup {
-			m.t.Fatalf("after %s replica id %d is used twice: %+v", last, r.ID, p.Members())
+		if seen[r.ID] {
+			m.t.Fatalf("after %s: replica ID %d is listed twice: %+v", last, r.ID, p.Members())
+		}
+		if previous := m.owners[r.ID]; previous != "" && previous != owner {
+			m.t.Fatalf("after %s: replica ID %d belongs to %q, want %q", last, r.ID, owner, previous)
+		}
+		if r.ID >= i.NextReplica && p.RaftGroup != MetaRaftGroup {
+			m.t.Fatalf("after %s: got replica ID %d, want an ID below %d", last, r.ID, i.NextReplica)
 		}
 		seen[r.ID], m.owners[r.ID] = true, owner
 	}
+
+	// In a stable partition, every replica is a Raft member.
 	if p.IsReconfiguring() || !m.memberships[p.RaftGroup].isAppliedTo(p) {
 		return
 	}

@@ -15,6 +15,7 @@ func newReassignmentMachine(t *testing.T) *Machine {
 			t.Fatal(r.Err)
 		}
 	}
+
 	must(Command{FormCluster: &FormCluster{ClusterID: "c", InitialNodes: map[NodeID]uint64{1: 1, 2: 2, 3: 3}}})
 	for n := range NodeID(4) {
 		must(Command{RegisterNode: &RegisterNode{Node: Node{ID: n + 1, Incarnation: uint64(n) + 1}}})
@@ -26,49 +27,68 @@ func newReassignmentMachine(t *testing.T) *Machine {
 func alterReplicas(t *testing.T, m *Machine, targets []Target) *Partition {
 	t.Helper()
 	p := m.Image().Partition("t", 0)
-	if r := applyCommand(t, m, Command{
-		AlterReplicas: &AlterReplicas{RaftGroup: p.RaftGroup, Targets: targets},
-	}); r.Err != nil {
-		t.Fatal(r.Err)
+	r := applyCommand(t, m, Command{AlterReplicas: &AlterReplicas{RaftGroup: p.RaftGroup, Targets: targets}})
+	if r.Err != nil {
+		t.Fatalf("alter replicas to %v: %v", targets, r.Err)
 	}
 	return m.Image().Partition("t", 0)
 }
 
 func TestReassignmentKafkaView(t *testing.T) {
 	m := newReassignmentMachine(t)
-	want := func(p *Partition, want string) {
+	// A reassignment is formatted as {replicas adding removing}.
+	expect := func(p *Partition, reassignment string, moving bool) {
 		t.Helper()
-		if got := fmt.Sprint(p.Reassignment(), p.OriginalVoters(), p.Move != nil); got != want {
-			t.Errorf("got %s, want %s", got, want)
+		if got := fmt.Sprint(p.Reassignment()); got != reassignment {
+			t.Errorf("got reassignment %v, want %v", got, reassignment)
+		}
+		if got := fmt.Sprint(p.OriginalVoters()); got != "[1 2 3]" {
+			t.Errorf("got original voters %q, want %q", got, "[1 2 3]")
+		}
+		if got := p.Move != nil; got != moving {
+			t.Errorf("got move %+v, want moving = %t", p.Move, moving)
 		}
 	}
 	p := m.Image().Partition("t", 0)
-	want(p, "{[1 2 3] [] []} [1 2 3] false")
+	expect(p, "{[1 2 3] [] []}", false)
+
 	p = alterReplicas(t, m, p.TargetsForVoters([]NodeID{4, 2, 1}))
-	want(p, "{[4 2 1 3] [4] [3]} [1 2 3] true")
-	if p.ReplicationFactor() != 3 {
-		t.Errorf("%d voters, want 3", p.ReplicationFactor())
+	expect(p, "{[4 2 1 3] [4] [3]}", true)
+	if got := p.ReplicationFactor(); got != 3 {
+		t.Errorf("got replication factor %v, want 3", got)
 	}
 
+	// Moving back to the original voters cancels the reassignment.
 	p = alterReplicas(t, m, p.TargetsForVoters(p.OriginalVoters()))
-	if p.Reassignment().Adding != nil || fmt.Sprint(p.Replicas[2].Node) != "3" {
-		t.Errorf("cancel did not restore the assignment: %+v", p)
+	if got := p.Reassignment().Adding; got != nil {
+		t.Errorf("got added replicas %+v, want nil", got)
+	}
+	if got := p.Replicas[2].Node; got != 3 {
+		t.Errorf("got the third replica on node %v, want 3", got)
 	}
 
 	// Reassignments neither list nor move readers.
 	m = newReassignmentMachine(t)
 	p = m.Image().Partition("t", 0)
 	p = alterReplicas(t, m, append(p.TargetsForVoters([]NodeID{1, 2, 3}), Target{4, Reader}))
-	want(p, "{[1 2 3] [] []} [1 2 3] false")
+	expect(p, "{[1 2 3] [] []}", false)
 	p = alterReplicas(t, m, p.TargetsForVoters([]NodeID{2, 1}))
-	want(p, "{[2 1 3] [] [3]} [1 2 3] true")
-	if last := p.Replicas[len(p.Replicas)-1]; last.Node != 4 || last.Role != Reader {
-		t.Errorf("got %+v, want a reader on node 4", last)
+	expect(p, "{[2 1 3] [] [3]}", true)
+	reader := p.Replicas[len(p.Replicas)-1]
+	if reader.Node != 4 {
+		t.Errorf("got the last replica on node %v, want 4", reader.Node)
 	}
+	if reader.Role != Reader {
+		t.Errorf("got role %v, want %v", reader.Role, Reader)
+	}
+
 	// Assigning a voter to a reader's node promotes the reader.
 	p = alterReplicas(t, m, p.TargetsForVoters([]NodeID{2, 4}))
-	if r := p.Replicas[1]; r.Node != 4 || r.Role != Voter || !r.Pending || len(p.Replicas) != 2 {
-		t.Errorf("replicas %+v", p.Replicas)
+	if got := formatReplicas(&Partition{Replicas: p.Replicas}); got != "2 4?" {
+		t.Errorf("got target replicas %q, want %q", got, "2 4?")
+	}
+	if got := p.Replicas[1].Role; got != Voter {
+		t.Errorf("got role %v, want %v", got, Voter)
 	}
 }
 
@@ -81,18 +101,24 @@ func TestReassignmentCancelPreservesReplicationFactor(t *testing.T) {
 	} {
 		m := newReassignmentMachine(t)
 		p := alterReplicas(t, m, m.Image().Partition("t", 0).TargetsForVoters([]NodeID{1, 2, 4}))
-		if r := applyCommand(t, m, Command{
-			ReplaceReplica: &ReplaceReplica{RaftGroup: p.RaftGroup, Replica: lose(p).ID},
-		}); r.Err != nil {
-			t.Fatal(r.Err)
+
+		replace := &ReplaceReplica{RaftGroup: p.RaftGroup, Replica: lose(p).ID}
+		r := applyCommand(t, m, Command{ReplaceReplica: replace})
+		if r.Err != nil {
+			t.Fatalf("%s lost: replace it: %v", name, r.Err)
 		}
 		p = m.Image().Partition("t", 0)
-		before, moving := p.OriginalVoters(), p.Move != nil
-		if fmt.Sprint(before, moving) != "[1 2 3] true" {
-			t.Errorf("%s lost: got original voters %v, %v; want [1 2 3], true", name, before, moving)
+		original := p.OriginalVoters()
+		if fmt.Sprint(original) != "[1 2 3]" {
+			t.Errorf("%s lost: got original voters %v, want [1 2 3]", name, original)
 		}
-		if p = alterReplicas(t, m, p.TargetsForVoters(before)); fmt.Sprint(p.Reassignment()) != "{[1 2 3] [] []}" {
-			t.Errorf("%s lost: unexpected state after cancel: %+v", name, p.Reassignment())
+		if p.Move == nil {
+			t.Errorf("%s lost: got no move, want it to continue", name)
+		}
+
+		p = alterReplicas(t, m, p.TargetsForVoters(original))
+		if got, want := fmt.Sprint(p.Reassignment()), "{[1 2 3] [] []}"; got != want {
+			t.Errorf("%s lost: got reassignment %s after the cancellation, want %s", name, got, want)
 		}
 	}
 }

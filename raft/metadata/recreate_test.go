@@ -24,14 +24,34 @@ func TestRecreatePartitionRequiresLossOfAllReplicas(t *testing.T) {
 
 	image := h.mustApply(recreate)
 	p := h.partition()
-	if image.RaftGroup(old.RaftGroup) != nil || image.RaftGroup(p.RaftGroup) != p {
-		t.Errorf("Raft group %d was not replaced by %d", old.RaftGroup, p.RaftGroup)
+	if got := image.RaftGroup(old.RaftGroup); got != nil {
+		t.Errorf("got old Raft group %+v, want nil", got)
 	}
-	if !slices.Equal(p.Nodes(), []NodeID{3}) || p.IsReconfiguring() || p.Move != nil || p.TargetVoters != 2 {
-		t.Errorf("got assignment %+v, want node 3 and a target of 2 voters", p)
+	if got := image.RaftGroup(p.RaftGroup); got != p {
+		t.Errorf("got new Raft group %+v, want %+v", got, p)
 	}
-	if p.FirstTerm != 9 || p.FirstOffset != 1000 || string(p.InitialState) != "state" {
-		t.Errorf("got partition %+v, want the initial state of the command", p)
+
+	// The partition is stable on node 3, and will return to its replication factor.
+	if !slices.Equal(p.Nodes(), []NodeID{3}) {
+		t.Errorf("got nodes %v, want [3]", p.Nodes())
+	}
+	if p.IsReconfiguring() {
+		t.Errorf("got replicas %q, want none pending or leaving", formatReplicas(p))
+	}
+	h.expectMove("none")
+	if p.TargetVoters != 2 {
+		t.Errorf("got TargetVoters %v, want 2", p.TargetVoters)
+	}
+
+	// Its log starts as the command specifies.
+	if p.FirstTerm != 9 {
+		t.Errorf("got FirstTerm %v, want 9", p.FirstTerm)
+	}
+	if p.FirstOffset != 1000 {
+		t.Errorf("got FirstOffset %v, want 1000", p.FirstOffset)
+	}
+	if got := string(p.InitialState); got != "state" {
+		t.Errorf("got InitialState %q, want %q", got, "state")
 	}
 
 	h.mustApply(recreate)

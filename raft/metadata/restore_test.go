@@ -7,17 +7,30 @@ func TestRestoringTopicIsSuspendedUntilFinish(t *testing.T) {
 	id := TopicID{2}
 	create := Command{CreateTopic: &CreateTopic{Name: "u", ID: id, Placement: [][]NodeID{{1}}, RestoredFrom: "p/t"}}
 	finish := Command{FinishRestore: &FinishRestore{Topics: []TopicID{id}}}
-	before := h.mustApply(create)
-	h.mustReject(Command{FinishRestore: &FinishRestore{Topics: []TopicID{id, {9}}}})
-	reloaded := NewMachine()
-	if err := reloaded.Restore(h.m.Snapshot()); err != nil {
-		t.Fatal(err)
-	}
-	h.mustApply(finish)
-	for image, want := range map[*Image]bool{before: true, reloaded.Image(): true, h.mustApply(finish): false} {
-		u := image.Topics["u"]
-		if u.Restoring != want || acceptsProduce(image, "u") == want || (u.Settings().Policy.RetentionMS < 0) != want {
-			t.Errorf("got %+v with policy %+v, want suspended = %v", u, u.Settings().Policy, want)
+	expectSuspended := func(stage string, image *Image, want bool) {
+		t.Helper()
+		topic := image.Topics["u"]
+		if topic.Restoring != want {
+			t.Errorf("%s: got Restoring = %t, want %t", stage, topic.Restoring, want)
+		}
+		if got := acceptsProduce(image, "u"); got == want {
+			t.Errorf("%s: got writable = %t, want %t", stage, got, !want)
+		}
+		if got := topic.Settings().Policy.RetentionMS; (got < 0) != want {
+			t.Errorf("%s: got retention.ms %d, want unlimited = %t", stage, got, want)
 		}
 	}
+
+	// An unknown topic fails the whole command.
+	before := h.mustApply(create)
+	h.mustReject(Command{FinishRestore: &FinishRestore{Topics: []TopicID{id, {9}}}})
+	reloaded := mustRestore(t, h.m.Snapshot())
+
+	// The command can be retried.
+	h.mustApply(finish)
+	after := h.mustApply(finish)
+
+	expectSuspended("before the finish", before, true)
+	expectSuspended("from a snapshot", reloaded.Image(), true)
+	expectSuspended("after the finish", after, false)
 }

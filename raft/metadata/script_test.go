@@ -30,6 +30,7 @@ func TestScripts(t *testing.T) {
 					d.Fatalf(t, "%v", err)
 				}
 				h = newFixture(t, n)
+
 			case "do":
 				var c Command
 				if err := json.Unmarshal([]byte(d.Input), &c); err != nil {
@@ -38,12 +39,15 @@ func TestScripts(t *testing.T) {
 				if r := h.apply(c); r.Err != nil {
 					return "refused: " + r.Err.Error()
 				}
+
 			case "topic":
 				if r := h.apply(h.parseTopicCommand(t, d)); r.Err != nil {
 					return "refused: " + r.Err.Error()
 				}
+
 			case "seen":
 				h.reportTargetMembers()
+
 			default:
 				d.Fatalf(t, "unknown command %s", d.Cmd)
 			}
@@ -97,6 +101,7 @@ func (f *fixture) formatState() string {
 		}
 		out = append(out, name+": "+formatReplicas(p))
 	}
+
 	i := f.m.Image()
 	for _, n := range slices.Sorted(maps.Keys(i.Nodes)) {
 		if s := i.Nodes[n].State; s != Active {

@@ -26,35 +26,45 @@ func TestTokens(t *testing.T) {
 	h := newFixture(t, 1)
 	alter := func(c AlterTokens) map[string]Token { return h.mustApply(Command{AlterTokens: &c}).Tokens }
 	alter(AlterTokens{Create: []Token{newToken("x", 10), newToken("y", 20), newToken("z", 30)}})
-	if got := alter(AlterTokens{Expire: map[string]int64{"x": 2000, "y": 5}}); got["x"].Expires != 1000 ||
-		got["y"].Expires != 5 {
-		t.Errorf("unexpected expiry after renewal: %+v", got)
+
+	// A renewal can shorten the lifetime, but cannot extend it beyond MaxExpiry.
+	tokens := alter(AlterTokens{Expire: map[string]int64{"x": 2000, "y": 5}})
+	if got := tokens["x"].Expires; got != 1000 {
+		t.Errorf("got token x expiry %v, want 1000", got)
 	}
-	restored := NewMachine()
-	if err := restored.Restore(h.m.Snapshot()); err != nil || !restored.Image().Equal(h.m.Image()) ||
-		!bytes.Equal(restored.Snapshot(), h.m.Snapshot()) {
-		t.Errorf("snapshot did not restore the tokens: %v", err)
+	if got := tokens["y"].Expires; got != 5 {
+		t.Errorf("got token y expiry %v, want 5", got)
 	}
-	if got := alter(AlterTokens{Before: 5}); len(got) != 3 {
-		t.Errorf("token deleted before expiry: %+v", got)
+
+	restored := mustRestore(t, h.m.Snapshot())
+	expectSameImage(t, restored, h.m)
+	if got, want := restored.Snapshot(), h.m.Snapshot(); !bytes.Equal(got, want) {
+		t.Errorf("got snapshot %s after a restore, want %s", got, want)
 	}
-	if got := alter(AlterTokens{Before: 6, Delete: []string{"z", "nothing"}}); len(got) != 1 || got["x"].ID != "x" {
-		t.Errorf("%+v", got)
+
+	// Token y is deleted only after its expiry, and token z by ID.
+	tokens = alter(AlterTokens{Before: 5})
+	if len(tokens) != 3 {
+		t.Errorf("got tokens %+v before any expired, want all 3", tokens)
 	}
-	if err := h.mustReject(Command{
-		AlterTokens: &AlterTokens{Expire: map[string]int64{"x": 7, "y": 7}},
-	}); err.Kafka != kerr.DelegationTokenNotFound {
-		t.Error(err)
+	tokens = alter(AlterTokens{Before: 6, Delete: []string{"z", "nothing"}})
+	if len(tokens) != 1 {
+		t.Errorf("got tokens %+v, want only x", tokens)
 	}
+	if got := tokens["x"].ID; got != "x" {
+		t.Errorf("got remaining token %q, want %q", got, "x")
+	}
+
+	renewDeleted := &AlterTokens{Expire: map[string]int64{"x": 7, "y": 7}}
+	h.mustRejectWithCode(Command{AlterTokens: renewDeleted}, kerr.DelegationTokenNotFound)
+
 	long := newToken("l", 10)
 	long.Renewers = []string{strings.Repeat("x", maxTokenBytes)}
-	if err := h.mustReject(Command{
-		AlterTokens: &AlterTokens{Create: []Token{long}},
-	}); err.Kafka != kerr.PolicyViolation {
-		t.Error(err)
-	}
-	if got := alter(AlterTokens{Before: 2000}); got != nil {
-		t.Errorf("%+v", got)
+	h.mustRejectWithCode(Command{AlterTokens: &AlterTokens{Create: []Token{long}}}, kerr.PolicyViolation)
+
+	tokens = alter(AlterTokens{Before: 2000})
+	if tokens != nil {
+		t.Errorf("got tokens %+v after all expired, want nil", tokens)
 	}
 }
 
@@ -65,17 +75,22 @@ func TestTokensAreBounded(t *testing.T) {
 		tok := newToken(fmt.Sprint(n), 10)
 		all[tok.ID] = tok
 	}
+
 	tok := newToken("0", 10)
 	if err := checkTokenLimits(all, tok); err != nil {
-		t.Error(err)
+		t.Errorf("last token within the limit: got %v, want nil", err)
 	}
+
 	tok.ID = "one more"
-	if all[tok.ID] = tok; checkTokenLimits(all, tok) == nil {
+	all[tok.ID] = tok
+	if checkTokenLimits(all, tok) == nil {
 		t.Error("per-requester limit was not enforced")
 	}
+
 	tok.Requester = "User:other"
-	if all[tok.ID] = tok; checkTokenLimits(all, tok) != nil {
-		t.Error("token of another requester was rejected")
+	all[tok.ID] = tok
+	if err := checkTokenLimits(all, tok); err != nil {
+		t.Errorf("token of another requester: got %v, want nil", err)
 	}
 }
 
@@ -83,9 +98,12 @@ func TestTokensAreBounded(t *testing.T) {
 func TestTokenInvolvesAny(t *testing.T) {
 	tok := newToken("x", 10)
 	for _, name := range []string{"User:a", "User:b", "User:c", "User:d"} {
-		if got := tok.InvolvesAny(map[string]bool{name: true, "User:e": true}); got != tok.Involves(name) ||
-			got != (name != "User:d") {
-			t.Errorf("%s: %v", name, got)
+		want := name != "User:d"
+		if got := tok.InvolvesAny(map[string]bool{name: true, "User:e": true}); got != want {
+			t.Errorf("InvolvesAny(%s, User:e) = %t, want %t", name, got, want)
+		}
+		if got := tok.Involves(name); got != want {
+			t.Errorf("Involves(%s) = %t, want %t", name, got, want)
 		}
 	}
 }

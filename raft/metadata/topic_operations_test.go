@@ -27,6 +27,7 @@ func TestCheckOperation(t *testing.T) {
 		compact   = map[string]string{"cleanup.policy": "compact"}
 		deletable = map[string]string{"troupe.registry.deletable": "true"}
 	)
+
 	check := func(state string, image *Image, topic Topic, want codes) {
 		t.Helper()
 		image.resolveTopicSettings(&topic)
@@ -43,31 +44,52 @@ func TestCheckOperation(t *testing.T) {
 			t.Errorf("%s: accepted an unknown operation", state)
 		}
 	}
+
+	// Each row lists the expected errors in the order of operations.
 	withRegistry := &Image{Nodes: map[NodeID]*Node{1: {}, 2: {RegistryURL: "http://n2"}}}
 	for _, tc := range []struct {
 		state string
 		topic Topic
 		want  codes
 	}{
-		{"ordinary", Topic{}, codes{}},
-		{"compacted", Topic{Configs: compact}, codes{nil, nil, policy, nil, nil, nil}},
-		{"compacted with retention", Topic{Configs: map[string]string{"cleanup.policy": "compact,delete"}}, codes{}},
-		{"no cleanup", Topic{Configs: map[string]string{"cleanup.policy": ""}}, codes{}},
-		{"internal", Topic{Internal: true, Configs: compact},
-			codes{invalid, kerr.TopicAuthorizationFailed, invalid, kerr.InvalidPartitions, invalid, nil}},
-		{"mirror", Topic{Mirror: active}, codes{policy, nil, policy, policy, nil, policy}},
-		{"promoted mirror", Topic{Mirror: promoted}, codes{}},
-		{"restoring", Topic{Restoring: true}, codes{retry, nil, retry, retry, nil, retry}},
-		{"restored", Topic{RestoredFrom: "p"}, codes{}},
-		{"schemas", Topic{Name: Schemas}, owned},
-		{"deletable schemas", Topic{Name: Schemas, Configs: deletable},
-			codes{policy, policy, policy, policy, nil, nil}},
-		{"mirrored schemas", Topic{Name: Schemas, Mirror: active}, codes{policy, policy, policy, policy, nil, policy}},
-		{"promoted schemas", Topic{Name: Schemas, Mirror: promoted}, owned},
-		{"restoring schemas", Topic{Name: Schemas, Restoring: true}, codes{policy, policy, policy, policy, nil, retry}},
-		{"restored schemas", Topic{Name: Schemas, RestoredFrom: "p"}, owned},
+		{state: "ordinary", topic: Topic{}, want: codes{}},
+		{state: "compacted", topic: Topic{Configs: compact}, want: codes{nil, nil, policy, nil, nil, nil}},
+		{
+			state: "compacted with retention",
+			topic: Topic{Configs: map[string]string{"cleanup.policy": "compact,delete"}},
+			want:  codes{},
+		},
+		{state: "no cleanup", topic: Topic{Configs: map[string]string{"cleanup.policy": ""}}, want: codes{}},
+		{
+			state: "internal",
+			topic: Topic{Internal: true, Configs: compact},
+			want:  codes{invalid, kerr.TopicAuthorizationFailed, invalid, kerr.InvalidPartitions, invalid, nil},
+		},
+		{state: "mirror", topic: Topic{Mirror: active}, want: codes{policy, nil, policy, policy, nil, policy}},
+		{state: "promoted mirror", topic: Topic{Mirror: promoted}, want: codes{}},
+		{state: "restoring", topic: Topic{Restoring: true}, want: codes{retry, nil, retry, retry, nil, retry}},
+		{state: "restored", topic: Topic{RestoredFrom: "p"}, want: codes{}},
+		{state: "schemas", topic: Topic{Name: Schemas}, want: owned},
+		{
+			state: "deletable schemas",
+			topic: Topic{Name: Schemas, Configs: deletable},
+			want:  codes{policy, policy, policy, policy, nil, nil},
+		},
+		{
+			state: "mirrored schemas",
+			topic: Topic{Name: Schemas, Mirror: active},
+			want:  codes{policy, policy, policy, policy, nil, policy},
+		},
+		{state: "promoted schemas", topic: Topic{Name: Schemas, Mirror: promoted}, want: owned},
+		{
+			state: "restoring schemas",
+			topic: Topic{Name: Schemas, Restoring: true},
+			want:  codes{policy, policy, policy, policy, nil, retry},
+		},
+		{state: "restored schemas", topic: Topic{Name: Schemas, RestoredFrom: "p"}, want: owned},
 	} {
 		check(tc.state, withRegistry, tc.topic, tc.want)
 	}
+
 	check("schemas of an external registry", &Image{Nodes: map[NodeID]*Node{1: {}}}, Topic{Name: Schemas}, codes{})
 }

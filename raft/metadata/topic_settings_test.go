@@ -14,14 +14,11 @@ func newSettingsMachine(t *testing.T, static map[string]string) (m *Machine, do 
 	m = NewMachineForNode(LocalConfig{Node: 1, Static: configdef.StoredValues(configdef.Broker, static)})
 	do = func(c Command) {
 		t.Helper()
-		data, err := c.Encode()
-		if err != nil {
-			t.Fatal(err)
-		}
-		if r, err := m.Apply(m.Image().Index+1, 1, data); err != nil || r.(Result).Err != nil {
-			t.Fatal(err, r)
+		if r := applyCommand(t, m, c); r.Err != nil {
+			t.Fatalf("command rejected: %v", r.Err)
 		}
 	}
+
 	do(Command{FormCluster: &FormCluster{ClusterID: "c", InitialNodes: map[NodeID]uint64{1: 1, 2: 2}}})
 	for id := range NodeID(2) {
 		do(Command{RegisterNode: &RegisterNode{Node: Node{ID: id + 1, Incarnation: uint64(id) + 1}}})
@@ -57,44 +54,58 @@ func TestTopicSettingsPrecedence(t *testing.T) {
 			}
 		}
 	}
+
 	limits("static config", 2000, 100)
 	if got := m.Image().Topics["own"].Settings().Policy.RetentionMS; got != 7_200_000 {
-		t.Errorf("retention.ms is %d by log.retention.hours=2", got)
+		t.Errorf("got retention.ms %d from log.retention.hours=2, want 7200000", got)
 	}
+
 	do(setConfigCommand(DefaultNode, nil, "message.max.bytes", "3000"))
 	limits("the cluster's default", 3000, 100)
+
 	before := m.Image()
 	do(setConfigCommand(2, nil, "message.max.bytes", "5000"))
 	limits("override on another node", 3000, 100)
 	if m.Image().Topics["plain"] != before.Topics["plain"] {
 		t.Error("another node's config changed a local topic")
 	}
+
 	do(setConfigCommand(1, nil, "message.max.bytes", "4000"))
 	limits("node override", 4000, 100)
 	if m.Image().Topics["own"] != before.Topics["own"] {
 		t.Error("unaffected topic was copied")
 	}
-	if before.Topics["plain"].Settings().MaxMessageBytes != 3000 {
-		t.Error("previous image was mutated")
+	if got := before.Topics["plain"].Settings().MaxMessageBytes; got != 3000 {
+		t.Errorf("previous image was mutated: got max.message.bytes %d, want 3000", got)
 	}
+
 	do(setConfigCommand(0, &TopicID{2}, "max.message.bytes", "200"))
 	limits("topic override", 4000, 200)
+
 	do(setConfigCommand(1, nil, "replica.selector.class", ""))
 	if m.Image().Broker().RackAware {
 		t.Error("broker settings ignore the node override")
 	}
+
 	restored := NewMachineForNode(m.image.local)
-	if err := restored.Restore(m.Snapshot()); err != nil || !restored.Image().Equal(m.Image()) {
-		t.Errorf("settings differ after snapshot restore (error %v)", err)
+	if err := restored.Restore(m.Snapshot()); err != nil {
+		t.Fatalf("restore snapshot: %v", err)
 	}
+	expectSameImage(t, restored, m)
 }
 
 // Adding partitions does not recompute a topic's settings.
 func TestTopicSettingsReusedAfterPartitionChange(t *testing.T) {
 	m, do := newSettingsMachine(t, nil)
 	before := m.Image().Topics["own"]
+
 	do(Command{CreatePartitions: &CreatePartitions{ID: TopicID{2}, From: 1, Placement: [][]NodeID{{2}}}})
-	if after := m.Image().Topics["own"]; after == before || after.Settings() != before.Settings() {
+
+	after := m.Image().Topics["own"]
+	if after == before {
+		t.Error("adding partitions did not copy the topic")
+	}
+	if after.Settings() != before.Settings() {
 		t.Error("adding partitions recomputed the settings")
 	}
 }
@@ -107,6 +118,7 @@ func TestTopicSettingsParsing(t *testing.T) {
 		"message.timestamp.before.max.ms": "5", "message.timestamp.after.max.ms": " 6",
 		"max.message.bytes": "2147483647",
 	}}).Settings()
+
 	want := TopicSettings{
 		MaxMessageBytes: batch.MaxBytes,
 		MinInSync:       2,
@@ -118,11 +130,27 @@ func TestTopicSettingsParsing(t *testing.T) {
 	}
 	want.Tier.LocalMS, want.Tier.LocalBytes, want.Tier.LagBytes = got.Policy.RetentionMS, -1, -1
 	want.Tier.SegmentMS = got.Policy.SegmentMS
-	if want.Policy = got.Policy; got != want || !got.Policy.Compact || !got.Policy.Delete {
-		t.Errorf("%+v, want %+v", got, want)
+	want.Policy = got.Policy
+
+	if got != want {
+		t.Errorf("got settings %+v, want %+v", got, want)
 	}
-	if plain := (&Topic{}).Settings(); plain.Codec != -1 || plain.AppendTime || plain.MaxMessageBytes != 1_048_588 {
-		t.Errorf("by default: %+v", plain)
+	if !got.Policy.Compact {
+		t.Error("got Compact = false for compact,delete, want true")
+	}
+	if !got.Policy.Delete {
+		t.Error("got Delete = false for compact,delete, want true")
+	}
+
+	defaults := (&Topic{}).Settings()
+	if defaults.Codec != -1 {
+		t.Errorf("got default Codec %v, want -1", defaults.Codec)
+	}
+	if defaults.AppendTime {
+		t.Error("got default AppendTime = true, want false")
+	}
+	if defaults.MaxMessageBytes != 1_048_588 {
+		t.Errorf("got default MaxMessageBytes %v, want 1_048_588", defaults.MaxMessageBytes)
 	}
 }
 
@@ -133,9 +161,11 @@ func TestMaxMessageBytesDependsOnMemory(t *testing.T) {
 		h := newFixture(t, 1)
 		h.m.image.local.Memory = memory
 		value := "52428800"
+
 		h.mustApply(Command{
 			AlterConfigs: &AlterConfigs{Topic: &TopicID{1}, Set: map[string]*string{"max.message.bytes": &value}},
 		})
+
 		if got := h.m.Image().Topics["t"].Settings().MaxMessageBytes; got != want {
 			t.Errorf("memory %d: got %d, want %d", memory, got, want)
 		}
@@ -145,25 +175,29 @@ func TestMaxMessageBytesDependsOnMemory(t *testing.T) {
 // Each broker default changes the effective settings in the same way as the topic override.
 func TestBrokerDefaultsApplyToTopics(t *testing.T) {
 	for _, tc := range []struct{ broker, topic, value string }{
-		{"compression.type", "compression.type", "lz4"},
-		{"log.cleaner.delete.retention.ms", "delete.retention.ms", "7"},
-		{"log.cleaner.max.compaction.lag.ms", "max.compaction.lag.ms", "7"},
-		{"log.cleaner.min.cleanable.ratio", "min.cleanable.dirty.ratio", "0.7"},
-		{"log.cleaner.min.compaction.lag.ms", "min.compaction.lag.ms", "7"},
-		{"log.cleanup.policy", "cleanup.policy", "compact"},
-		{"log.message.timestamp.after.max.ms", "message.timestamp.after.max.ms", "7"},
-		{"log.message.timestamp.before.max.ms", "message.timestamp.before.max.ms", "7"},
-		{"log.message.timestamp.type", "message.timestamp.type", "LogAppendTime"},
-		{"log.retention.bytes", "retention.bytes", "7"},
-		{"log.roll.ms", "segment.ms", "7"},
-		{"log.segment.bytes", "segment.bytes", "7000000"},
-		{"min.insync.replicas", "min.insync.replicas", "7"},
+		{broker: "compression.type", topic: "compression.type", value: "lz4"},
+		{broker: "log.cleaner.delete.retention.ms", topic: "delete.retention.ms", value: "7"},
+		{broker: "log.cleaner.max.compaction.lag.ms", topic: "max.compaction.lag.ms", value: "7"},
+		{broker: "log.cleaner.min.cleanable.ratio", topic: "min.cleanable.dirty.ratio", value: "0.7"},
+		{broker: "log.cleaner.min.compaction.lag.ms", topic: "min.compaction.lag.ms", value: "7"},
+		{broker: "log.cleanup.policy", topic: "cleanup.policy", value: "compact"},
+		{broker: "log.message.timestamp.after.max.ms", topic: "message.timestamp.after.max.ms", value: "7"},
+		{broker: "log.message.timestamp.before.max.ms", topic: "message.timestamp.before.max.ms", value: "7"},
+		{broker: "log.message.timestamp.type", topic: "message.timestamp.type", value: "LogAppendTime"},
+		{broker: "log.retention.bytes", topic: "retention.bytes", value: "7"},
+		{broker: "log.roll.ms", topic: "segment.ms", value: "7"},
+		{broker: "log.segment.bytes", topic: "segment.bytes", value: "7000000"},
+		{broker: "min.insync.replicas", topic: "min.insync.replicas", value: "7"},
 	} {
 		l := LocalConfig{Static: configdef.StoredValues(configdef.Broker, map[string]string{tc.broker: tc.value})}
 		got := *l.topicSettings(&Image{}, &Topic{})
 		want := *(&Topic{Configs: map[string]string{tc.topic: tc.value}}).Settings()
-		if got != want || got == *(&Topic{}).Settings() {
-			t.Errorf("%s=%s: got %+v, want the non-default settings %+v", tc.broker, tc.value, got, want)
+
+		if got != want {
+			t.Errorf("%s=%s: got settings %+v, want %+v", tc.broker, tc.value, got, want)
+		}
+		if got == *(&Topic{}).Settings() {
+			t.Errorf("%s=%s: got the default settings, want a change", tc.broker, tc.value)
 		}
 	}
 }
@@ -173,6 +207,7 @@ func TestInternalTopicCompactionThreshold(t *testing.T) {
 	do(Command{CreateTopic: &CreateTopic{
 		Name: ConsumerOffsets, ID: TopicID{3}, Internal: true, Placement: [][]NodeID{{1}},
 	}})
+
 	for name, want := range map[string]int64{"plain": 1 << 30, ConsumerOffsets: maxInternalSegmentBytes} {
 		if got := m.Image().Topics[name].Settings().Policy.SegmentBytes; got != want {
 			t.Errorf("%s is compacted after %d bytes, want %d", name, got, want)

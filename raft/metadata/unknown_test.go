@@ -17,6 +17,7 @@ func addUnknownFields(raw json.RawMessage, t reflect.Type) json.RawMessage {
 	switch t.Kind() {
 	case reflect.Pointer:
 		return addUnknownFields(raw, t.Elem())
+
 	case reflect.Struct:
 		var fields map[string]json.RawMessage
 		if json.Unmarshal(raw, &fields) != nil || fields == nil {
@@ -33,6 +34,7 @@ func addUnknownFields(raw json.RawMessage, t reflect.Type) json.RawMessage {
 			fields["Zulu"] = json.RawMessage(`18446744073709551615`)
 		}
 		return mustMarshal(fields)
+
 	case reflect.Slice:
 		var items []json.RawMessage
 		if json.Unmarshal(raw, &items) != nil || items == nil {
@@ -42,6 +44,7 @@ func addUnknownFields(raw json.RawMessage, t reflect.Type) json.RawMessage {
 			items[at] = addUnknownFields(items[at], t.Elem())
 		}
 		return mustMarshal(items)
+
 	case reflect.Map:
 		var items map[string]json.RawMessage
 		if json.Unmarshal(raw, &items) != nil || items == nil {
@@ -79,6 +82,7 @@ func newPopulatedFixture(t *testing.T) *fixture {
 	c.RegisterNode.Node.Listeners = []Listener{{Name: "PLAINTEXT", Host: "h", Port: 9092}}
 	h.mustApply(c)
 	h.reassign(1, 2, 5)
+
 	h.mustApply(Command{
 		AlterConfigs: &AlterConfigs{Topic: &TopicID{1}, Set: map[string]*string{"retention.ms": &value}},
 	})
@@ -107,7 +111,7 @@ func TestUnknownFieldPresentInAllImageTypes(t *testing.T) {
 		}
 	}
 	if len(parts) < 9 {
-		t.Errorf("only %d parts: %v", len(parts), parts)
+		t.Errorf("got %d image types, want at least 9: %v", len(parts), parts)
 	}
 }
 
@@ -117,14 +121,17 @@ func TestUnknownFieldsPreservedInSnapshot(t *testing.T) {
 	plain := h.m.Snapshot()
 	newer := append([]byte{snapshotVersion}, addUnknownFields(plain[1:], reflect.TypeFor[snapshot]())...)
 	if n := strings.Count(string(newer), "Tomorrow"); n < 15 {
-		t.Fatalf("only %d additions: %s", n, newer)
+		t.Fatalf("got %d unknown fields, want at least 15: %s", n, newer)
 	}
+
 	if err := h.m.Restore(newer); err != nil {
 		t.Fatal(err)
 	}
 	if !sameJSON(t, h.m.Snapshot()[1:], newer[1:]) {
 		t.Fatalf("round trip: got\n%s\nwant\n%s", h.m.Snapshot(), newer)
 	}
+
+	// These commands copy a node, a partition and a topic.
 	for _, c := range []Command{
 		{SetMaintenance: &SetMaintenance{Node: 2, On: true}},
 		{AlterReplicas: &AlterReplicas{RaftGroup: h.partition().RaftGroup, Targets: voterTargets(2, 1)}},
@@ -132,59 +139,64 @@ func TestUnknownFieldsPreservedInSnapshot(t *testing.T) {
 	} {
 		h.mustApply(c)
 	}
+
 	i := h.m.Image()
-	preserved := []Unknown{i.Unknown, i.Nodes[2].Unknown, i.Nodes[5].Listeners[0].Unknown,
-		i.Nodes[5].Features[ClusterVersion].Unknown, i.Topics["t"].Unknown,
-		i.Partition("t", 0).Unknown, i.Partition("t", 0).Replicas[0].Unknown, i.Recoveries[0].Unknown,
-		i.Recoveries[0].RaftGroups[0].Unknown}
-	for at, u := range preserved {
-		if !strings.Contains(string(u), "Tomorrow") {
-			t.Errorf("value %d lost its unknown fields: %q", at, u)
+	for name, unknown := range map[string]Unknown{
+		"image":                i.Unknown,
+		"node":                 i.Nodes[2].Unknown,
+		"listener":             i.Nodes[5].Listeners[0].Unknown,
+		"level range":          i.Nodes[5].Features[ClusterVersion].Unknown,
+		"topic":                i.Topics["t"].Unknown,
+		"partition":            i.Partition("t", 0).Unknown,
+		"replica":              i.Partition("t", 0).Replicas[0].Unknown,
+		"recovery":             i.Recoveries[0].Unknown,
+		"recovered Raft group": i.Recoveries[0].RaftGroups[0].Unknown,
+	} {
+		if !strings.Contains(string(unknown), "Tomorrow") {
+			t.Errorf("%s: got unknown fields %q, want them to include Tomorrow", name, unknown)
 		}
 	}
-	if i.Partition("t", 1).Unknown != "" {
-		t.Error("new partition has unknown fields")
+	if got := i.Partition("t", 1).Unknown; got != "" {
+		t.Errorf("new partition: got unknown fields %q, want none", got)
 	}
 }
 
 // A newer version's command re-encodes to identical bytes, and its unknown fields reach the image.
 func TestUnknownFieldsPreservedInCommand(t *testing.T) {
 	for _, name := range slices.Sorted(maps.Keys(sampleCommands())) {
-		c := sampleCommands()[name]
-		data, err := c.Encode()
-		if err != nil {
-			t.Fatal(err)
-		}
+		data := mustEncode(t, sampleCommands()[name])
 		newer := append([]byte{commandVersion}, addUnknownFields(data[1:], reflect.TypeFor[Command]())...)
 		newer = bytes.Replace(newer, []byte(`":{`), []byte(`":{"Added":[{}],`), 1)
 		newer = bytes.Replace(newer, []byte(`,}`), []byte(`}`), 1)
+
 		decoded, err := Decode(newer)
 		if err != nil {
 			t.Fatalf("%s: %s: %v", name, newer, err)
 		}
-		if again, err := decoded.Encode(); err != nil || !bytes.Equal(again, newer) {
-			t.Errorf("%s: round trip changed %s to %s (%v)", name, newer, again, err)
+		if again := mustEncode(t, decoded); !bytes.Equal(again, newer) {
+			t.Errorf("%s: round trip changed %s to %s", name, newer, again)
 		}
 	}
+
+	// A newer node registers with unknown fields.
 	h := newFixture(t, 3)
-	data, err := new(registerCommand(2, initialIncarnation(2))).Encode()
-	if err != nil {
-		t.Fatal(err)
-	}
+	data := mustEncode(t, registerCommand(2, initialIncarnation(2)))
+	newer := append([]byte{commandVersion}, addUnknownFields(data[1:], reflect.TypeFor[Command]())...)
 	h.index++
-	if _, err := h.m.Apply(h.index,
-		1, append([]byte{commandVersion}, addUnknownFields(data[1:], reflect.TypeFor[Command]())...)); err != nil {
-		t.Fatal(err)
+	if _, err := h.m.Apply(h.index, 1, newer); err != nil {
+		t.Fatalf("apply %s: %v", newer, err)
 	}
-	n := h.m.Image().Nodes[2]
-	if !strings.Contains(string(n.Unknown), "Tomorrow") ||
-		!strings.Contains(string(n.Features[ClusterVersion].Unknown), "Tomorrow") {
-		t.Errorf("%+v", n)
+	node := h.m.Image().Nodes[2]
+	if !strings.Contains(string(node.Unknown), "Tomorrow") {
+		t.Errorf("node: got unknown fields %q, want them to include Tomorrow", node.Unknown)
 	}
-	// A registration after a downgrade replaces the node's unknown fields.
+	if got := node.Features[ClusterVersion].Unknown; !strings.Contains(string(got), "Tomorrow") {
+		t.Errorf("level range: got unknown fields %q, want them to include Tomorrow", got)
+	}
+
 	h.mustApply(registerCommand(2, initialIncarnation(2)))
 	if n := h.m.Image().Nodes[2]; n.Unknown != "" {
-		t.Errorf("%+v", n)
+		t.Errorf("got unknown fields %q after a downgrade, want none", n.Unknown)
 	}
 }
 
@@ -194,16 +206,30 @@ func TestUnknownFieldsPreservedInRPCTypes(t *testing.T) {
 		Node  Node
 		Nodes []*Node `json:"Nodes,omitempty"`
 	}
-	in := []byte(`{"Node":{"ID":1,"Zone":"z"},"Nodes":[{"ID":2,"Listeners":[{"Name":"P","Port":1,"TLS":true}],"Zone":"y"},null],"Else":1}`)
+	in := []byte(`{"Node":{"ID":1,"Zone":"z"},` +
+		`"Nodes":[{"ID":2,"Listeners":[{"Name":"P","Port":1,"TLS":true}],"Zone":"y"},null],"Else":1}`)
+
 	var m message
-	if err := Unmarshal(in, &m); err != nil || m.Node.ID != 1 || m.Nodes[0].Listeners[0].Port != 1 {
-		t.Fatal(m, err)
+	if err := Unmarshal(in, &m); err != nil {
+		t.Fatalf("unmarshal: %v", err)
 	}
+	if m.Node.ID != 1 {
+		t.Fatalf("got node ID %v, want 1", m.Node.ID)
+	}
+	if got := m.Nodes[0].Listeners[0].Port; got != 1 {
+		t.Fatalf("got port %v, want 1", got)
+	}
+
 	out, err := Marshal(m)
-	if err != nil || !strings.Contains(string(out), `"Zone":"z"`) || !strings.Contains(string(out), `"Zone":"y"`) ||
-		!strings.Contains(string(out), `"TLS":true`) {
-		t.Errorf("%s, %v", out, err)
+	if err != nil {
+		t.Fatalf("marshal: %v", err)
 	}
+	for _, field := range []string{`"Zone":"z"`, `"Zone":"y"`, `"TLS":true`} {
+		if !strings.Contains(string(out), field) {
+			t.Errorf("got %s, want it to contain %s", out, field)
+		}
+	}
+
 	for _, bad := range []string{``, `{`, `[]`, `{"Node":{"ID":"x"}}`, `{"Node":{}}{}`} {
 		if err := Unmarshal([]byte(bad), new(message)); err == nil {
 			t.Errorf("invalid input %s was accepted", bad)
