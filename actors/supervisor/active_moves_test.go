@@ -11,15 +11,13 @@ import (
 // ten manual 2 GiB moves.
 func newBusyRestoreCluster(t *testing.T) (*testCluster, []Report) {
 	h := newTestCluster(t, testNodes(4, 0)...)
-	var lost, moved [][]metadata.NodeID
-	for range 10 {
-		lost, moved = append(lost, []metadata.NodeID{1, 2, 3}), append(moved, []metadata.NodeID{2, 3, 4})
-	}
-	h.createTopic("lost", lost...)
-	h.createTopic("moved", moved...)
+	h.createTopic("lost", slices.Repeat([][]metadata.NodeID{{1, 2, 3}}, 10)...)
+	h.createTopic("moved", slices.Repeat([][]metadata.NodeID{{2, 3, 4}}, 10)...)
 	h.completeMoves()
+
 	h.mustApply(metadata.Command{ReplaceNode: &metadata.ReplaceNode{Node: 1}})
 	h.mustApply(metadata.Command{RegisterNode: &metadata.RegisterNode{Node: metadata.Node{ID: 1, Incarnation: 11}}})
+
 	var reports []Report
 	for _, p := range h.image().Topics["moved"].Partitions {
 		h.mustApply(metadata.Command{
@@ -41,22 +39,27 @@ func newBusyRestoreCluster(t *testing.T) (*testCluster, []Report) {
 func TestLostReplicasDoNotWaitForMoves(t *testing.T) {
 	h, reports := newBusyRestoreCluster(t)
 	s := New(Limits{Moves: 3, PerNode: 2, Bytes: 1 << 30, StallSeconds: 60})
+
+	// The first round reaches the per-node limit, so the second starts nothing.
 	for _, want := range []int{2, 0} {
 		out := s.RunRound(Input{Image: h.image(), Usable: h.usable, Seconds: 1, Reports: reports})
+
 		started := 0
 		for _, c := range out.Commands {
 			if c.AlterReplicas != nil && c.AlterReplicas.RaftGroup != metadata.MetaRaftGroup {
 				started++
-				if out.Reasons[c.AlterReplicas.RaftGroup] != ReasonRestore {
-					t.Errorf("move %+v started in excess of the limits", c.AlterReplicas)
+				if got := out.Reasons[c.AlterReplicas.RaftGroup]; got != ReasonRestore {
+					t.Errorf("started move %+v with reason %v, want only restores", c.AlterReplicas, got)
 				}
 			}
 			h.mustApply(c)
 		}
+
 		if started != want {
 			t.Errorf("started %d restores, want %d (%d moves queued)", started, want, len(out.Status.Planned))
 		}
 	}
+
 	if lost := slices.ContainsFunc(s.planned, func(m Move) bool { return m.Reason == ReasonRestore }); !lost {
 		t.Error("no restores remain queued")
 	}
@@ -128,13 +131,13 @@ func TestRestoresAreLimitedBySize(t *testing.T) {
 		rate     int64
 		want     int
 	}{
-		"empty":             {logs(512, 0), 64 << 20, 256},
-		"small":             {logs(40, 1<<20), 64 << 20, 16},
-		"large":             {logs(40, 1<<30), 64 << 20, 4},
-		"small after large": {append(logs(40, 1<<30), logs(40, 1<<20)...), 64 << 20, 4 + 16},
-		"large after small": {append(logs(40, 1<<20), logs(40, 1<<30)...), 64 << 20, 16 + 4},
-		"low rate":          {logs(40, 32<<10), 1 << 20, 8},
-		"high rate":         {logs(40, 1<<20), 1 << 40, 16},
+		"empty":             {logBytes: logs(512, 0), rate: 64 << 20, want: 256},
+		"small":             {logBytes: logs(40, 1<<20), rate: 64 << 20, want: 16},
+		"large":             {logBytes: logs(40, 1<<30), rate: 64 << 20, want: 4},
+		"small after large": {logBytes: append(logs(40, 1<<30), logs(40, 1<<20)...), rate: 64 << 20, want: 4 + 16},
+		"large after small": {logBytes: append(logs(40, 1<<20), logs(40, 1<<30)...), rate: 64 << 20, want: 16 + 4},
+		"low rate":          {logBytes: logs(40, 32<<10), rate: 1 << 20, want: 8},
+		"high rate":         {logBytes: logs(40, 1<<20), rate: 1 << 40, want: 16},
 	} {
 		t.Run(name, func(t *testing.T) {
 			f := newRestoreFixture(t, c.logBytes)

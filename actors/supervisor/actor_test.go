@@ -14,22 +14,34 @@ import (
 
 // A rejected command does not block later commands. An unknown outcome ends the round.
 func TestCommitAllContinuesAfterRejection(t *testing.T) {
+	const rejected, accepted, timedOut, skipped = 1, 2, 3, 4
 	command := func(s storage.RaftGroupID) metadata.Command {
 		return metadata.Command{AlterReplicas: &metadata.AlterReplicas{RaftGroup: s}}
 	}
 	submit := func(c metadata.Command) (metadata.Result, error) {
 		switch c.AlterReplicas.RaftGroup {
-		case 1:
+		case rejected:
 			return metadata.Result{Err: protocol.Errorf(kerr.InvalidRequest, "no")}, nil
-		case 3:
+		case timedOut:
 			return metadata.Result{}, errors.New("timed out")
 		}
 		return metadata.Result{}, nil
 	}
-	results := commitAll([]metadata.Command{command(1), command(2), command(3), command(4)}, submit)
-	if len(results) != 2 || results[0].rejection == nil || results[1].rejection != nil ||
-		results[1].command.AlterReplicas.RaftGroup != 2 {
-		t.Errorf("%+v", results)
+	commands := []metadata.Command{command(rejected), command(accepted), command(timedOut), command(skipped)}
+
+	results := commitAll(commands, submit)
+
+	if len(results) != 2 {
+		t.Fatalf("got %d results, want only the 2 before the timeout: %+v", len(results), results)
+	}
+	if results[0].rejection == nil {
+		t.Error("got no rejection for the first command, want one")
+	}
+	if results[1].rejection != nil {
+		t.Errorf("got rejection %v for the second command, want nil", results[1].rejection)
+	}
+	if got := results[1].command.AlterReplicas.RaftGroup; got != accepted {
+		t.Errorf("got the second result for Raft group %v, want %v", got, accepted)
 	}
 }
 
@@ -56,10 +68,15 @@ func TestStatusReportsCurrentReachability(t *testing.T) {
 	node := &reachabilityStub{}
 	a := &Actor{node: node}
 	a.status.Store(&last)
+
 	for id := range image.Nodes {
 		node.reachable = id
-		if nodes := a.Status().Nodes; nodes[0].Up != (id == 1) || nodes[1].Up != (id == 2) {
-			t.Errorf("got %+v, want only node %d up", nodes, id)
+
+		nodes := a.Status().Nodes
+		for i, n := range []metadata.NodeID{1, 2} {
+			if got, want := nodes[i].Up, n == id; got != want {
+				t.Errorf("only node %d is reachable: got Up = %t for node %d, want %t", id, got, n, want)
+			}
 		}
 	}
 }

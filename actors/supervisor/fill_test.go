@@ -1,7 +1,6 @@
 package supervisor
 
 import (
-	"fmt"
 	"testing"
 
 	"github.com/troupe-mq/troupe/raft/metadata"
@@ -32,6 +31,8 @@ func TestMissingVotersAddedWhenNodesJoin(t *testing.T) {
 			Placement: [][]metadata.NodeID{{1, 2}},
 		},
 	})
+
+	// Two nodes cannot host a third voter.
 	s := New(DefaultLimits)
 	runRound := func() Output { return s.RunRound(Input{Image: h.image(), Usable: h.usable, Seconds: 1, Internal: 3}) }
 	for raftGroup, reason := range runRound().Reasons {
@@ -39,6 +40,8 @@ func TestMissingVotersAddedWhenNodesJoin(t *testing.T) {
 			t.Fatalf("Raft group %d gained a voter before a third node joined", raftGroup)
 		}
 	}
+
+	// Nodes 3 and 4 join.
 	for id := range metadata.NodeID(2) {
 		h.mustApply(metadata.Command{
 			RegisterNode: &metadata.RegisterNode{Node: metadata.Node{ID: id + 3, Incarnation: uint64(id) + 3}},
@@ -57,11 +60,16 @@ func TestMissingVotersAddedWhenNodesJoin(t *testing.T) {
 		}
 		h.completeMoves()
 	}
-	got := fmt.Sprint(h.image().Partition("t", 0).ReplicationFactor(), h.image().Partition("t", 1).ReplicationFactor(),
-		h.image().Partition("two", 0).ReplicationFactor(),
-		h.image().Partition(metadata.ConsumerOffsets, 0).ReplicationFactor())
-	if got != "3 3 2 3" || filled != 3 {
-		t.Errorf("got voters %s and %d fill moves, want 3 3 2 3 and 3", got, filled)
+
+	for topic, want := range map[string]int{"t": 3, "two": 2, metadata.ConsumerOffsets: 3} {
+		for _, p := range h.image().Topics[topic].Partitions {
+			if got := p.ReplicationFactor(); got != want {
+				t.Errorf("%s-%d: got %d voters, want %d", topic, p.Index, got, want)
+			}
+		}
+	}
+	if filled != 3 {
+		t.Errorf("got %d fill moves, want 3", filled)
 	}
 }
 
@@ -72,12 +80,18 @@ func TestVoterLostDuringMoveIsMarked(t *testing.T) {
 		RaftGroup: p.RaftGroup, Targets: p.TargetsForVoters([]metadata.NodeID{4, 5, 6}), Pin: true,
 	}})
 	move := h.image().Partition("t", 0).Move
+
+	// Node 5 blocks the move, while node 3 loses its disk.
 	h.down[3], h.down[5] = true, true
 	h.mustApply(metadata.Command{ReplaceNode: &metadata.ReplaceNode{Node: 3}})
 	h.runUntilStable()
+
 	p = h.image().Partition("t", 0)
-	if p.Move != move || len(p.Leaving) != 3 {
-		t.Fatalf("got %+v, want the unchanged move %+v", p, move)
+	if p.Move != move {
+		t.Fatalf("got move %+v, want the unchanged %+v", p.Move, move)
+	}
+	if len(p.Leaving) != 3 {
+		t.Fatalf("got leaving replicas %+v, want 3", p.Leaving)
 	}
 	for _, r := range p.Leaving {
 		if r.Lost != (r.Node == 3) {

@@ -125,25 +125,56 @@ func TestLeaderRacksExceptions(t *testing.T) {
 		prepare func(*testCluster)
 		want    []metadata.NodeID
 	}{
-		"no exception":       {nearRacks, func(*testCluster) {}, []metadata.NodeID{1, 2, 3}},
-		"rack without nodes": {"rakc0", func(*testCluster) {}, []metadata.NodeID{3, 1, 2}},
-		"down node":          {nearRacks, func(h *testCluster) { h.down[1] = true }, []metadata.NodeID{2, 1, 3}},
-		"only node is down":  {"rack0", func(h *testCluster) { h.down[1] = true }, []metadata.NodeID{1, 3, 2}},
-		"cordoned node":      {nearRacks, func(h *testCluster) { cordon(h, 1) }, []metadata.NodeID{2, 1, 3}},
-		"cordoned leader":    {nearRacks, func(h *testCluster) { cordon(h, 3) }, []metadata.NodeID{1, 2, 3}},
-		"draining node": {nearRacks, func(h *testCluster) {
-			h.mustApply(metadata.Command{DrainNode: &metadata.DrainNode{Node: 1}})
-		}, []metadata.NodeID{2, 4, 3}},
-		"read replica": {"rack0", func(h *testCluster) {
-			targets := []metadata.Target{{Node: 3}, {Node: 2}, {Node: 1, Role: metadata.Reader}}
-			reassign(h, metadata.AlterReplicas{Targets: targets, TargetVoters: 2})
-		}, []metadata.NodeID{3, 2, 1}},
-		"pinned": {nearRacks, func(h *testCluster) {
-			reassign(h, metadata.AlterReplicas{Targets: []metadata.Target{{Node: 3}, {Node: 1}, {Node: 2}}, Pin: true})
-		}, []metadata.NodeID{3, 1, 2}},
-		"paused": {nearRacks, func(h *testCluster) {
-			h.mustApply(setNodeConfig(metadata.DefaultNode, configdef.AutoReplicaRebalance, "false"))
-		}, []metadata.NodeID{3, 1, 2}},
+		"no exception":       {racks: nearRacks, prepare: func(*testCluster) {}, want: []metadata.NodeID{1, 2, 3}},
+		"rack without nodes": {racks: "rakc0", prepare: func(*testCluster) {}, want: []metadata.NodeID{3, 1, 2}},
+		"down node": {
+			racks:   nearRacks,
+			prepare: func(h *testCluster) { h.down[1] = true },
+			want:    []metadata.NodeID{2, 1, 3},
+		},
+		"only node is down": {
+			racks:   "rack0",
+			prepare: func(h *testCluster) { h.down[1] = true },
+			want:    []metadata.NodeID{1, 3, 2},
+		},
+		"cordoned node": {
+			racks:   nearRacks,
+			prepare: func(h *testCluster) { cordon(h, 1) },
+			want:    []metadata.NodeID{2, 1, 3},
+		},
+		"cordoned leader": {
+			racks:   nearRacks,
+			prepare: func(h *testCluster) { cordon(h, 3) },
+			want:    []metadata.NodeID{1, 2, 3},
+		},
+		"draining node": {
+			racks:   nearRacks,
+			prepare: func(h *testCluster) { h.mustApply(metadata.Command{DrainNode: &metadata.DrainNode{Node: 1}}) },
+			want:    []metadata.NodeID{2, 4, 3},
+		},
+		"read replica": {
+			racks: "rack0",
+			prepare: func(h *testCluster) {
+				targets := []metadata.Target{{Node: 3}, {Node: 2}, {Node: 1, Role: metadata.Reader}}
+				reassign(h, metadata.AlterReplicas{Targets: targets, TargetVoters: 2})
+			},
+			want: []metadata.NodeID{3, 2, 1},
+		},
+		"pinned": {
+			racks: nearRacks,
+			prepare: func(h *testCluster) {
+				targets := []metadata.Target{{Node: 3}, {Node: 1}, {Node: 2}}
+				reassign(h, metadata.AlterReplicas{Targets: targets, Pin: true})
+			},
+			want: []metadata.NodeID{3, 1, 2},
+		},
+		"paused": {
+			racks: nearRacks,
+			prepare: func(h *testCluster) {
+				h.mustApply(setNodeConfig(metadata.DefaultNode, configdef.AutoReplicaRebalance, "false"))
+			},
+			want: []metadata.NodeID{3, 1, 2},
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			h := newTestCluster(t, testNodes(4, 3)...)

@@ -17,7 +17,7 @@ func (tc *testCluster) createOffsetsTopic(partitions int) {
 	tc.t.Helper()
 	placement, err := newClusterLoad(tc.image(), tc.usable).placePartitions(partitions, 3, nil)
 	if err != nil {
-		tc.t.Fatalf("%v", err)
+		tc.t.Fatalf("place %s: %v", metadata.ConsumerOffsets, err)
 	}
 	tc.mustApply(metadata.Command{
 		CreateTopic: &metadata.CreateTopic{
@@ -46,13 +46,14 @@ func TestTopicChurnDoesNotMoveCoordinators(t *testing.T) {
 		h.bootstrap(testNodes(3, 0))
 		h.createOffsetsTopic(rapid.IntRange(1, 50).Draw(t, "coordinators"))
 		before := h.coordinators()
+
 		for i := range rapid.IntRange(1, 30).Draw(t, "changes") {
 			name := fmt.Sprint("t", rapid.IntRange(0, 5).Draw(t, "topic"))
 			if topic := h.image().Topics[name]; topic != nil {
 				h.mustApply(metadata.Command{DeleteTopic: &metadata.DeleteTopic{ID: topic.ID}})
 			} else {
-				placement, _ := newClusterLoad(h.image(), h.usable).placePartitions(rapid.IntRange(1, 4).Draw(t,
-					"partitions"), 3, nil)
+				partitions := rapid.IntRange(1, 4).Draw(t, "partitions")
+				placement, _ := newClusterLoad(h.image(), h.usable).placePartitions(partitions, 3, nil)
 				h.mustApply(metadata.Command{
 					CreateTopic: &metadata.CreateTopic{
 						Name: name, ID: metadata.TopicID{byte(i), 3}, Placement: placement,
@@ -61,9 +62,11 @@ func TestTopicChurnDoesNotMoveCoordinators(t *testing.T) {
 			}
 			h.completeMoves()
 			h.runUntilStable()
-			if _, leaders := h.loadByNode(); imbalance(leaders) > 1 || !slices.Equal(h.coordinators(), before) {
-				t.Fatalf("got leaders %v and coordinators %v, want balanced leaders and %v",
-					leaders, h.coordinators(), before)
+
+			_, leaders := h.loadByNode()
+			h.checkEven("leaders", leaders)
+			if got := h.coordinators(); !slices.Equal(got, before) {
+				t.Fatalf("got coordinators %v, want the unchanged %v", got, before)
 			}
 		}
 	})
@@ -101,6 +104,8 @@ func (tc *testCluster) topicLoad(topic string) (replicas, leaders map[metadata.N
 func TestNewNodesReceiveCoordinators(t *testing.T) {
 	for _, interruptions := range []int{0, 100} {
 		h := newExpandedCluster(t, 300)
+
+		// Each new supervisor plans from scratch.
 		for range interruptions {
 			for _, c := range New(DefaultLimits).RunRound(Input{Image: h.image(), Usable: h.usable}).Commands {
 				h.mustApply(c)
@@ -108,10 +113,11 @@ func TestNewNodesReceiveCoordinators(t *testing.T) {
 			h.completeMoves()
 		}
 		h.runUntilStable()
-		_, has := h.topicLoad(metadata.ConsumerOffsets)
-		if _, leaders := h.loadByNode(); imbalance(leaders) > 1 || imbalance(has) > 1 {
-			t.Errorf("unbalanced after %d replans: leaders %v, coordinators %v", interruptions, leaders, has)
-		}
+
+		_, coordinators := h.topicLoad(metadata.ConsumerOffsets)
+		_, leaders := h.loadByNode()
+		h.checkEven(fmt.Sprintf("after %d replans, leaders", interruptions), leaders)
+		h.checkEven(fmt.Sprintf("after %d replans, coordinators", interruptions), coordinators)
 	}
 }
 
@@ -120,7 +126,5 @@ func TestNewNodesReceiveCoordinators(t *testing.T) {
 func TestNewNodesReceiveUserPartitions(t *testing.T) {
 	h := newExpandedCluster(t, 30)
 	h.runUntilStable()
-	if replicas, leaders := h.topicLoad("t"); imbalance(replicas) > 1 || imbalance(leaders) > 1 {
-		t.Errorf("unbalanced: replicas %v, leaders %v", replicas, leaders)
-	}
+	h.checkTopicBalanced("t")
 }

@@ -51,14 +51,19 @@ func TestReassignmentsConverge(t *testing.T) {
 			m.disks[id] = n.Incarnation
 		}
 		m.planner = New(Limits{Moves: 2, PerNode: 1, Bytes: 1 << 30, LeaderChanges: 2, StallSeconds: 10})
+
 		for range rapid.IntRange(1, 25).Draw(t, "events") {
 			m.randomEvent()
 			m.slow = rapid.IntRange(0, 3).Draw(t, "slow") == 0
 			m.runRounds(rapid.IntRange(0, 12).Draw(t, "looks"))
 		}
+
+		// While the faults persist, everything that does not depend on them must finish.
 		m.slow = false
 		m.runRounds(300)
 		m.checkUnblockedMovesDone()
+
+		// Without faults, everything must finish.
 		m.clearFaults()
 		m.runRounds(600)
 		m.checkConverged()
@@ -81,15 +86,17 @@ func (m *model) submitCommand(c metadata.Command) error {
 	if c.AlterReplicas != nil && m.rejecting[c.AlterReplicas.RaftGroup] {
 		return errors.New("no")
 	}
+
 	before := m.image().NextReplica
 	if r := m.applyCommand(c); r.Err != nil {
 		return r.Err
 	}
+
 	image := m.image()
 	for p := range allPartitions(image) {
 		for _, r := range p.Replicas {
 			if rejected := image.CheckNodeEligible(r.Node); r.ID >= before && rejected != nil {
-				m.rt.Fatalf("%+v placed %+v: %v", c, r, rejected)
+				m.rt.Fatalf("command %+v placed replica %+v on an ineligible node: %v", c, r, rejected)
 			}
 		}
 	}
@@ -100,22 +107,31 @@ func (m *model) randomEvent() {
 	image := m.image()
 	ids := slices.Sorted(maps.Keys(image.Nodes))
 	node := rapid.SampledFrom(ids).Draw(m.rt, "node")
+
 	switch rapid.IntRange(0, 9).Draw(m.rt, "event") {
 	case 0, 1:
 		m.down[node] = true
+
 	case 2:
 		delete(m.down, node)
+
 	case 3:
 		_ = m.submitCommand(metadata.Command{
 			DrainNode: &metadata.DrainNode{Node: node, Cancel: rapid.IntRange(0, 3).Draw(m.rt, "cancel") == 0},
 		})
+
 	case 4: // lose a disk if every Raft group retains a quorum
-		if m.canLoseNode(node) &&
-			m.submitCommand(metadata.Command{ReplaceNode: &metadata.ReplaceNode{Node: node}}) == nil {
+		if !m.canLoseNode(node) {
+			return
+		}
+		err := m.submitCommand(metadata.Command{ReplaceNode: &metadata.ReplaceNode{Node: node}})
+		if err == nil {
 			m.down[node] = true
 		}
+
 	case 5:
 		m.rejoinWithNewDisk(node)
+
 	case 6:
 		if next := metadata.NodeID(len(m.disks) + 1); next <= 7 {
 			m.disks[next] = uint64(next)
@@ -123,8 +139,10 @@ func (m *model) randomEvent() {
 				RegisterNode: &metadata.RegisterNode{Node: metadata.Node{ID: next, Incarnation: uint64(next)}},
 			})
 		}
+
 	case 7, 8:
 		m.randomAdminAction()
+
 	case 9:
 		for p := range allPartitions(image) {
 			m.rejecting[p.RaftGroup] = rapid.IntRange(0, 7).Draw(m.rt, "poisoned") == 0
@@ -157,9 +175,10 @@ func (m *model) randomAdminAction() {
 		return
 	}
 	randomNodes := func() []metadata.NodeID {
-		return rapid.Permutation(eligible).Draw(m.rt, "order")[:rapid.IntRange(1, min(4, len(eligible))).Draw(m.rt,
-			"replicas")]
+		order := rapid.Permutation(eligible).Draw(m.rt, "order")
+		return order[:rapid.IntRange(1, min(4, len(eligible))).Draw(m.rt, "replicas")]
 	}
+
 	if rapid.IntRange(0, 2).Draw(m.rt, "make") == 0 || len(image.Topics) == 0 {
 		var placement [][]metadata.NodeID
 		all := randomNodes()
@@ -176,6 +195,7 @@ func (m *model) randomAdminAction() {
 		_ = m.submitCommand(metadata.Command{CreateTopic: c})
 		return
 	}
+
 	nodes := randomNodes()
 	for p := range allPartitions(image) {
 		if rapid.Bool().Draw(m.rt, "this") {
@@ -239,6 +259,8 @@ func (m *model) reconfigure(p *metadata.Partition, c *members) {
 	has := func(all []metadata.Replica, r metadata.Replica) bool {
 		return slices.ContainsFunc(all, func(o metadata.Replica) bool { return o.ID == r.ID })
 	}
+
+	// Only running replicas can be promoted.
 	var want, promote, drop []metadata.Replica
 	missing := 0
 	for _, r := range p.Replicas {
@@ -254,6 +276,8 @@ func (m *model) reconfigure(p *metadata.Partition, c *members) {
 			missing++
 		}
 	}
+
+	// Stopped voters are dropped first, and a voter stays for each replacement that is missing.
 	for _, r := range c.voters {
 		if !has(want, r) {
 			drop = append(drop, r)
@@ -270,6 +294,8 @@ func (m *model) reconfigure(p *metadata.Partition, c *members) {
 	if missing > 0 {
 		drop = drop[:min(len(drop), max(0, len(c.voters)+len(promote)-len(want)))]
 	}
+
+	// The change commits only if the new voters also have a quorum.
 	next := slices.DeleteFunc(append(slices.Clone(c.voters), promote...),
 		func(r metadata.Replica) bool { return has(drop, r) })
 	if m.hasQuorum(next) {
@@ -281,15 +307,17 @@ func (m *model) reconfigure(p *metadata.Partition, c *members) {
 			c.learners = append(c.learners, r)
 		}
 	}
-	if s := (metadata.MembershipReport{
+
+	report := metadata.MembershipReport{
 		RaftGroup: p.RaftGroup,
 		Version:   p.Version,
 		Index:     p.ReportedIndex + 1,
 		Voters:    replicaIDs(c.voters),
 		Learners:  replicaIDs(c.learners),
-	}); p.NeedsMembershipReport(s.Voters, s.Learners) {
+	}
+	if p.NeedsMembershipReport(report.Voters, report.Learners) {
 		m.mustApply(metadata.Command{
-			ReportMembership: &metadata.ReportMembership{RaftGroups: []metadata.MembershipReport{s}},
+			ReportMembership: &metadata.ReportMembership{RaftGroups: []metadata.MembershipReport{report}},
 		})
 	}
 }
@@ -322,6 +350,7 @@ func (m *model) checkUnblockedMovesDone() {
 		return m.rejecting[p.RaftGroup] || !m.hasQuorum(m.confs[p.RaftGroup].voters) ||
 			slices.ContainsFunc(p.Members(), func(r metadata.Replica) bool { return !m.isRunning(r) })
 	}
+
 	out := m.planner.RunRound(Input{Image: image, Usable: m.usable, Seconds: 1})
 	for p := range allPartitions(image) {
 		if p.IsReconfiguring() && !isBlocked(p) {
@@ -329,6 +358,7 @@ func (m *model) checkUnblockedMovesDone() {
 		}
 	}
 	m.checkRedirected(out)
+
 	for _, v := range out.Status.Planned {
 		if p := image.RaftGroup(v.RaftGroup); !m.rejecting[v.RaftGroup] && v.Reason <= ReasonFill && !isBlocked(p) {
 			m.rt.Fatalf("move %+v did not start; running moves: %+v", v, out.Status.Running)
@@ -336,7 +366,8 @@ func (m *model) checkUnblockedMovesDone() {
 	}
 }
 
-// checkRedirected verifies that no automatic move waits for a failed node while an alternative exists.
+// checkRedirected verifies that no automatic move waits for a failed node while an alternative
+// exists.
 func (m *model) checkRedirected(out Output) {
 	image := m.image()
 	free := func(p *metadata.Partition) (n int) { // Count the possible destinations.
@@ -348,17 +379,19 @@ func (m *model) checkRedirected(out Output) {
 		}
 		return n
 	}
+
 	for p := range allPartitions(image) {
 		for _, r := range p.Replicas {
 			rebuilt := slices.ContainsFunc(p.Leaving, func(l metadata.Replica) bool { return l.Node == r.Node })
-			if r.Pending && !r.Reinstated && r.Role == metadata.Voter && m.down[r.Node] && !rebuilt &&
-				!isOperatorTarget(p, r.Node) &&
-				m.hasQuorum(m.confs[p.RaftGroup].voters) && !m.rejecting[p.RaftGroup] && free(p) > 0 {
+			isNewVoter := r.Pending && !r.Reinstated && r.Role == metadata.Voter && !rebuilt
+			isStalled := isNewVoter && m.down[r.Node] && !isOperatorTarget(p, r.Node)
+			if isStalled && m.hasQuorum(m.confs[p.RaftGroup].voters) && !m.rejecting[p.RaftGroup] && free(p) > 0 {
 				m.rt.Fatalf("%+v was not redirected from failed node %d; running moves: %+v",
 					p, r.Node, out.Status.Running)
 			}
 		}
 	}
+
 	for _, r := range image.Meta.Replicas {
 		if r.Pending && r.Role == metadata.Voter && !m.isRunning(r) && free(image.Meta) > 0 {
 			m.rt.Fatalf("__meta waits for node %d: %+v", r.Node, image.Meta)
@@ -379,15 +412,26 @@ func (m *model) clearFaults() {
 func (m *model) checkConverged() {
 	image := m.image()
 	out := m.planner.RunRound(Input{Image: image, Usable: m.usable, Seconds: 1})
-	if len(out.Status.Running)+len(out.Status.Planned)+len(out.Commands) > 0 || image.Meta.IsReconfiguring() {
-		m.rt.Fatalf("not converged: moving %+v, planned %+v, commands %+v, metadata %+v",
-			out.Status.Running, out.Status.Planned, out.Commands, image.Meta)
+
+	if len(out.Status.Running) > 0 {
+		m.rt.Fatalf("got running moves %+v, want none", out.Status.Running)
+	}
+	if len(out.Status.Planned) > 0 {
+		m.rt.Fatalf("got planned moves %+v, want none", out.Status.Planned)
+	}
+	if len(out.Commands) > 0 {
+		m.rt.Fatalf("got commands %+v, want none", out.Commands)
+	}
+	if image.Meta.IsReconfiguring() {
+		m.rt.Fatalf("the metadata group is still reconfiguring: %+v", image.Meta)
 	}
 	for id, n := range image.Nodes {
 		if n.State == metadata.Draining {
 			m.rt.Fatalf("node %d is still being decommissioned", id)
 		}
 	}
+
+	// Every partition has as many of its target voters as the nodes allow.
 	eligible := 0
 	for id := range image.Nodes {
 		if image.CheckNodeEligible(id) == nil {

@@ -15,13 +15,22 @@ func TestPinnedPartitionsAreRepairedButNotBalanced(t *testing.T) {
 	if moves := Plan(h.image(), h.usable); len(moves) > 0 {
 		t.Fatalf("planned moves of pinned partitions: %+v", moves)
 	}
+
+	// A drain moves only the replica on the drained node.
 	h.mustApply(metadata.Command{DrainNode: &metadata.DrainNode{Node: 3}})
 	h.runUntilStable()
 	for _, p := range h.image().Topics["t"].Partitions {
-		if !p.Pinned || p.Replicas[0].Node != 1 || p.Replicas[1].Node == 3 {
-			t.Errorf("got %+v, want only the replica on the drained node to move", p)
+		if !p.Pinned {
+			t.Errorf("t-%d lost its pin", p.Index)
+		}
+		if got := p.Replicas[0].Node; got != 1 {
+			t.Errorf("t-%d: got preferred leader %d, want 1", p.Index, got)
+		}
+		if p.Replicas[1].Node == 3 {
+			t.Errorf("t-%d: got nodes %v, want no replica on the drained node 3", p.Index, p.Nodes())
 		}
 	}
+
 	h.mustApply(metadata.Command{UnpinReplicas: &metadata.UnpinReplicas{}})
 	if len(Plan(h.image(), h.usable)) == 0 {
 		t.Error("no moves were planned after unpinning")
@@ -35,12 +44,18 @@ func TestBalancingWaitsForOperatorReassignment(t *testing.T) {
 		RaftGroup: h.image().Partition("t", 0).RaftGroup, Targets: []metadata.Target{{Node: 2}}, Pin: true,
 	}})
 	s := New(DefaultLimits)
-	if out := s.RunRound(Input{Image: h.image(), Usable: h.usable, Seconds: 1}); len(out.Commands) > 0 {
-		t.Errorf("started moves during the reassignment: %v", out.Reasons)
-	}
-	h.completeMoves()
+
 	out := s.RunRound(Input{Image: h.image(), Usable: h.usable, Seconds: 1})
-	if len(out.Commands) == 0 || !out.Commands[0].AlterReplicas.UnlessPinned {
-		t.Errorf("got %+v after the reassignment, want moves with UnlessPinned", out.Commands)
+	if len(out.Commands) > 0 {
+		t.Errorf("started moves %v during the reassignment, want none", out.Reasons)
+	}
+
+	h.completeMoves()
+	out = s.RunRound(Input{Image: h.image(), Usable: h.usable, Seconds: 1})
+	if len(out.Commands) == 0 {
+		t.Fatal("started no moves after the reassignment, want some")
+	}
+	if move := out.Commands[0].AlterReplicas; !move.UnlessPinned {
+		t.Errorf("got move %+v, want UnlessPinned", move)
 	}
 }

@@ -14,10 +14,12 @@ func TestPlacementBalancesFailoverLeaders(t *testing.T) {
 		for _, topic := range []string{"one", "two", "three"} { // Placement must account for existing topics.
 			h.placeTopic(topic, each*n*(n-1)/3, 3)
 		}
+
 		failovers := make(map[nodePair]int)
 		for p := range allPartitions(h.image()) {
 			failovers[nodePair{p.Replicas[0].Node, p.Replicas[1].Node}]++
 		}
+
 		for first := range h.image().Nodes {
 			for second := range h.image().Nodes {
 				if got := failovers[nodePair{first, second}]; first != second && (got < each-2 || got > each+2) {
@@ -33,10 +35,12 @@ func TestPlacementBalancesFailoverLeaders(t *testing.T) {
 func TestPlacementOrdersUnusableNodeLast(t *testing.T) {
 	h := newTestCluster(t, testNodes(3, 1)...)
 	h.down[2] = true
+
 	h.placeTopic("topic", 30, 3)
+
 	for p := range allPartitions(h.image()) {
 		if p.Replicas[2].Node != metadata.NodeID(2) {
-			t.Fatalf("the node that is down is not the last of %+v", p.Replicas)
+			t.Fatalf("partition %d: got nodes %v, want the stopped node 2 last", p.Index, p.Nodes())
 		}
 	}
 }
@@ -47,11 +51,16 @@ func TestPlacementBalancesReplicasWithinRacks(t *testing.T) {
 		nodes[i].Rack = rack
 	}
 	h := newTestCluster(t, nodes...)
+
 	for i, topic := range []string{"one", "two"} {
 		h.placeTopic(topic, 18, 3)
+
 		for _, n := range newClusterLoad(h.image(), func(metadata.NodeID) bool { return true }).nodes {
-			if n.replicas != 9*(i+1) || n.leaders != 3*(i+1) {
-				t.Errorf("after topic %s: got %+v, want 9 replicas and 3 leaders per topic", topic, *n)
+			if want := 9 * (i + 1); n.replicas != want {
+				t.Errorf("after topic %s: node %d has %d replicas, want %d", topic, n.node, n.replicas, want)
+			}
+			if want := 3 * (i + 1); n.leaders != want {
+				t.Errorf("after topic %s: node %d has %d leaders, want %d", topic, n.node, n.leaders, want)
 			}
 		}
 	}

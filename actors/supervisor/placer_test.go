@@ -38,12 +38,18 @@ func TestPlacerTracksNodeChanges(t *testing.T) {
 	h, p := newTestCluster(t, testNodes(3, 0)...), new(Placer)
 	h.expectPlacement(p, 1, 1)
 	h.expectPlacement(p, 2, 2)
+
+	// A stopped node is skipped, and is preferred when it returns.
 	h.down[3] = true
 	h.expectPlacement(p, 3, 1, 2)
 	h.down[3] = false
 	h.expectPlacement(p, 4, 3, 1, 2)
+
+	// A new node is used immediately.
 	h.mustApply(metadata.Command{RegisterNode: &metadata.RegisterNode{Node: testNodes(4, 0)[3]}})
 	h.expectPlacement(p, 5, 4, 3, 1, 2)
+
+	// A draining node is skipped.
 	h.mustApply(metadata.Command{DrainNode: &metadata.DrainNode{Node: 1}})
 	h.expectPlacement(p, 6, 4, 3, 2, 4)
 }
@@ -65,7 +71,8 @@ func TestPlacerRetainsNodesOfRecreatedPartition(t *testing.T) {
 	expectNodes(1)
 }
 
-// A reserved replica is counted exactly once at every stage of its command, and not at all after a failure.
+// A reserved replica is counted exactly once at every stage of its command, and not at all after a
+// failure.
 func TestPlacerCountsReservationOnce(t *testing.T) {
 	for _, kind := range []string{"topic", "partitions", "read replicas"} {
 		for _, stage := range []string{"reserved", "new image", "duplicate", "committed", "released", "failed"} {
@@ -79,8 +86,10 @@ func TestPlacerCountsReservationOnce(t *testing.T) {
 				case "read replicas":
 					r = Request{ReadReplicas: &ReadReplicas{RaftGroup: topic.Partitions[0].RaftGroup, Count: 1}}
 				}
-				c, want := h.reserve(p, r), []int{1, 1, 1}
+				c := h.reserve(p, r)
 				h.expectPlacement(p, 2, 3) // an unrelated reservation
+
+				want := []int{1, 1, 1} // replicas on nodes 1 to 3
 				switch stage {
 				case "new image":
 					h.applyCommand(metadata.BarrierCommand())
@@ -95,6 +104,7 @@ func TestPlacerCountsReservationOnce(t *testing.T) {
 					p.Release(c)
 					want[1] = 0
 				}
+
 				p.refresh(h.image(), h.usable)
 				for i, b := range p.load.nodes {
 					if b.replicas != want[i] {
@@ -108,20 +118,33 @@ func TestPlacerCountsReservationOnce(t *testing.T) {
 
 func TestPlacerRejectsInvalidRequests(t *testing.T) {
 	h, p := newTestCluster(t, testNodes(3, 0)...), new(Placer)
+
 	for _, test := range []struct {
+		name    string
 		request Request
 		want    *kerr.Error
 	}{
-		{Request{}, kerr.InvalidRequest},
-		{topicRequest(1, 0), kerr.InvalidPartitions},
-		{topicRequest(1, MaxPartitionsPerRequest+1), kerr.InvalidPartitions},
-		{Request{CreateTopic: &metadata.CreateTopic{}, ReplicationFactor: 4}, kerr.InvalidReplicationFactor},
-		{Request{ReadReplicas: &ReadReplicas{RaftGroup: 999, Count: 1}}, kerr.UnknownTopicOrPartition},
+		{name: "empty request", request: Request{}, want: kerr.InvalidRequest},
+		{name: "no partitions", request: topicRequest(1, 0), want: kerr.InvalidPartitions},
+		{name: "above the limit", request: topicRequest(1, MaxPartitionsPerRequest+1), want: kerr.InvalidPartitions},
+		{
+			name:    "more replicas than nodes",
+			request: Request{CreateTopic: &metadata.CreateTopic{}, ReplicationFactor: 4},
+			want:    kerr.InvalidReplicationFactor,
+		},
+		{
+			name:    "unknown partition",
+			request: Request{ReadReplicas: &ReadReplicas{RaftGroup: 999, Count: 1}},
+			want:    kerr.UnknownTopicOrPartition,
+		},
 	} {
-		if _, err := p.Place(h.image(), h.usable, test.request); protocol.Code(err) != test.want.Code {
-			t.Errorf("Place(%+v) = %v, want %v", test.request, err, test.want)
+		_, err := p.Place(h.image(), h.usable, test.request)
+		if protocol.Code(err) != test.want.Code {
+			t.Errorf("%s: got error %v, want %v", test.name, err, test.want)
 		}
 	}
+
+	// The rejected requests have reserved nothing.
 	h.expectPlacement(p, 1, 1, 2, 3)
 }
 

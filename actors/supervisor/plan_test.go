@@ -2,6 +2,7 @@ package supervisor
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"testing"
 
@@ -70,12 +71,13 @@ func (tc *testCluster) applyCommand(c metadata.Command) metadata.Result {
 	}
 	data, err := c.Encode()
 	if err != nil {
-		tc.t.Fatalf("%v", err)
+		tc.t.Fatalf("encode %+v: %v", c, err)
 	}
+
 	tc.index++
 	r, err := tc.m.Apply(tc.index, 1, data)
 	if err != nil {
-		tc.t.Fatalf("%v", err)
+		tc.t.Fatalf("apply %s: %v", data, err)
 	}
 	return r.(metadata.Result)
 }
@@ -83,7 +85,7 @@ func (tc *testCluster) applyCommand(c metadata.Command) metadata.Result {
 func (tc *testCluster) mustApply(c metadata.Command) {
 	tc.t.Helper()
 	if r := tc.applyCommand(c); r.Err != nil {
-		tc.t.Fatalf("%+v: %v", c, r.Err)
+		tc.t.Fatalf("command %+v was rejected: %v", c, r.Err)
 	}
 }
 
@@ -98,7 +100,7 @@ func (tc *testCluster) placeTopic(name string, partitions, replicas int) {
 	tc.t.Helper()
 	placement, err := newClusterLoad(tc.image(), tc.usable).placePartitions(partitions, replicas, nil)
 	if err != nil {
-		tc.t.Fatalf("%v", err)
+		tc.t.Fatalf("place topic %s: %v", name, err)
 	}
 	tc.createTopic(name, placement...)
 }
@@ -111,12 +113,14 @@ func (tc *testCluster) completeMoves() {
 	if tc.image().Meta != nil {
 		all = append(all, tc.image().Meta)
 	}
+
 	for _, p := range all {
 		if !p.IsReconfiguring() || slices.ContainsFunc(p.Replicas, func(r metadata.Replica) bool {
 			return r.Pending && r.Role == metadata.Voter && tc.down[r.Node]
 		}) {
 			continue
 		}
+
 		s := metadata.MembershipReport{RaftGroup: p.RaftGroup, Version: p.Version, Index: p.ReportedIndex + 1}
 		for _, r := range p.Replicas {
 			if r.Role == metadata.Voter {
@@ -140,14 +144,21 @@ func (tc *testCluster) runUntilStable() (placed int) {
 		if round > 5_000 {
 			tc.t.Fatalf("not converged after %d rounds: %+v", round, Plan(tc.image(), tc.usable))
 		}
+
 		before := tc.image().NextReplica
 		out := s.RunRound(Input{Image: tc.image(), Usable: tc.usable, Seconds: 1})
 		for _, c := range out.Commands {
 			tc.mustApply(c)
 		}
-		if a := countMoves(tc.image()); a.moves > 6 || a.perNode > 2 {
-			tc.t.Fatalf("got %d concurrent moves and %d per node, want at most 6 and 2", a.moves, a.perNode)
+
+		running := countMoves(tc.image())
+		if running.moves > 6 {
+			tc.t.Fatalf("got %d concurrent moves, want at most 6", running.moves)
 		}
+		if running.perNode > 2 {
+			tc.t.Fatalf("got %d concurrent moves to one node, want at most 2", running.perNode)
+		}
+
 		placed += int(tc.image().NextReplica - before)
 		tc.completeMoves()
 		if len(out.Commands) == 0 {
@@ -221,6 +232,7 @@ func minMovesToBalance(counts map[metadata.NodeID]int) int {
 	}
 	slices.Sort(sorted)
 	slices.Reverse(sorted)
+
 	moves := 0
 	for i, c := range sorted {
 		fair := total / n
@@ -236,12 +248,18 @@ func TestPlanBalancesLeadersWithoutCopying(t *testing.T) {
 	h := newTestCluster(t, testNodes(3, 0)...)
 	all := []metadata.NodeID{1, 2, 3}
 	h.createTopic("t", all, all, all, all, all, all, all, all, all)
-	if placed := h.runUntilStable(); placed != 0 {
-		t.Fatalf("%d replicas were moved to change leaders", placed)
+
+	placed := h.runUntilStable()
+
+	if placed != 0 {
+		t.Fatalf("moved %d replicas to change leaders, want 0", placed)
 	}
 	replicas, leaders := h.loadByNode()
-	if fmt.Sprint(replicas) != "map[1:9 2:9 3:9]" || fmt.Sprint(leaders) != "map[1:3 2:3 3:3]" {
-		t.Fatalf("unbalanced: replicas %v, leaders %v", replicas, leaders)
+	if got := fmt.Sprint(replicas); got != "map[1:9 2:9 3:9]" {
+		t.Fatalf("got replicas by node %q, want %q", got, "map[1:9 2:9 3:9]")
+	}
+	if got := fmt.Sprint(leaders); got != "map[1:3 2:3 3:3]" {
+		t.Fatalf("got leaders by node %q, want %q", got, "map[1:3 2:3 3:3]")
 	}
 }
 
@@ -254,31 +272,33 @@ func TestPlanMinimizesMovesToNewNode(t *testing.T) {
 	if moves := Plan(h.image(), h.usable); len(moves) > 0 {
 		t.Fatalf("got %d moves after initial placement, want 0; first: %+v", len(moves), moves[0])
 	}
+
 	h.mustApply(metadata.Command{RegisterNode: &metadata.RegisterNode{Node: metadata.Node{ID: 5, Incarnation: 5}}})
 	replicas, _ := h.loadByNode()
 	lowest := minMovesToBalance(replicas)
-	if placed := h.runUntilStable() - 0; placed != lowest {
+	placed := h.runUntilStable()
+
+	if placed != lowest {
 		t.Fatalf("moved %d replicas, want %d", placed, lowest)
 	}
-	replicas, leaders := h.loadByNode()
-	if imbalance(replicas) > 1 || imbalance(leaders) > 1 {
-		t.Fatalf("unbalanced: replicas %v, leaders %v", replicas, leaders)
-	}
+	h.checkTotalsBalanced()
 }
 
 func TestDrainRemovesNode(t *testing.T) {
 	h := newTestCluster(t, testNodes(5, 0)...)
 	h.placeTopic("t", 50, 2)
 	replicas, _ := h.loadByNode()
-	on := replicas[2]
+	drained := replicas[2]
+
 	h.mustApply(metadata.Command{DrainNode: &metadata.DrainNode{Node: 2}})
-	if placed := h.runUntilStable(); placed != on {
-		t.Fatalf("created %d replicas, want %d", placed, on)
+	placed := h.runUntilStable()
+
+	if placed != drained {
+		t.Fatalf("created %d replicas, want %d", placed, drained)
 	}
-	replicas, leaders := h.loadByNode()
-	if h.image().Nodes[2] != nil || imbalance(replicas) > 1 || imbalance(leaders) > 1 {
-		t.Fatalf("node 2 is %v, replicas %v, leaders %v", h.image().Nodes[2], replicas, leaders)
-	}
+	h.checkRemoved(2)
+	h.checkTotalsBalanced()
+
 	voters := 0
 	for _, r := range h.image().Meta.Replicas {
 		if r.Role == metadata.Voter {
@@ -290,34 +310,50 @@ func TestDrainRemovesNode(t *testing.T) {
 	}
 }
 
+func (tc *testCluster) checkRemoved(id metadata.NodeID) {
+	tc.t.Helper()
+	if n := tc.image().Nodes[id]; n != nil {
+		tc.t.Fatalf("node %d is still registered in state %s, want it removed", id, n.State)
+	}
+}
+
 func TestDrainFailedNode(t *testing.T) {
 	h := newTestCluster(t, testNodes(4, 0)...)
 	h.placeTopic("t", 12, 3)
+
 	h.down[1] = true
 	if moves := Plan(h.image(), h.usable); len(moves) > 0 {
 		t.Fatalf("downtime alone caused a move: %+v", moves[0])
 	}
+
 	h.mustApply(metadata.Command{DrainNode: &metadata.DrainNode{Node: 1}})
 	h.runUntilStable()
-	if replicas, _ := h.loadByNode(); h.image().Nodes[1] != nil || fmt.Sprint(replicas) != "map[2:12 3:12 4:12]" {
-		t.Fatalf("node 1 is %v, replicas %v", h.image().Nodes[1], replicas)
+
+	h.checkRemoved(1)
+	replicas, _ := h.loadByNode()
+	if got := fmt.Sprint(replicas); got != "map[2:12 3:12 4:12]" {
+		t.Fatalf("got replicas by node %q, want %q", got, "map[2:12 3:12 4:12]")
 	}
 }
 
 func TestLostDiskIsRebuilt(t *testing.T) {
 	h := newTestCluster(t, testNodes(3, 0)...)
 	h.placeTopic("t", 6, 3)
+
 	h.mustApply(metadata.Command{ReplaceNode: &metadata.ReplaceNode{Node: 3}})
 	if moves := Plan(h.image(), h.usable); len(moves) > 0 {
 		t.Fatalf("moved before the node is back: %+v", moves[0])
 	}
+
 	h.mustApply(metadata.Command{RegisterNode: &metadata.RegisterNode{Node: metadata.Node{ID: 3, Incarnation: 33}}})
-	if placed := h.runUntilStable(); placed != 6 {
+	placed := h.runUntilStable()
+
+	if placed != 6 {
 		t.Fatalf("created %d replicas, want 6", placed)
 	}
 	for p := range allPartitions(h.image()) {
 		if slices.ContainsFunc(p.Members(), h.image().IsReplicaLost) {
-			t.Fatalf("%+v", p.Members())
+			t.Fatalf("t-%d: got members %+v, want none lost", p.Index, p.Members())
 		}
 	}
 }
@@ -326,11 +362,11 @@ func TestRecoveredNodeIsRebalanced(t *testing.T) {
 	h := newTestCluster(t, testNodes(3, 0)...)
 	h.down[3] = true
 	h.placeTopic("t", 9, 2)
+
 	h.down[3] = false
 	h.runUntilStable()
-	if replicas, leaders := h.loadByNode(); imbalance(replicas) > 1 || imbalance(leaders) > 1 {
-		t.Fatalf("unbalanced: replicas %v, leaders %v", replicas, leaders)
-	}
+
+	h.checkTotalsBalanced()
 }
 
 // The guarantees of Plan hold for random clusters and node changes.
@@ -346,7 +382,9 @@ func TestPlanInvariants(t *testing.T) {
 		if len(rackSizes(h.image())) == 1 {
 			lowest = max(lowest, minMovesToBalance(replicas))
 		}
+
 		placed := h.runUntilStable()
+
 		if moves := Plan(h.image(), h.usable); len(moves) > 0 {
 			t.Fatalf("moves planned after convergence: %+v", moves)
 		}
@@ -364,13 +402,7 @@ func (tc *testCluster) createRandomTopics(t *rapid.T) {
 		replicas := rapid.IntRange(1, min(n, 4)).Draw(t, "replicas")
 		var placement [][]metadata.NodeID
 		for range rapid.IntRange(1, 12).Draw(t, "partitions") {
-			all := rapid.Permutation(slices.Sorted(func(yield func(metadata.NodeID) bool) {
-				for id := range tc.image().Nodes {
-					if !yield(id) {
-						return
-					}
-				}
-			})).Draw(t, "order")
+			all := rapid.Permutation(slices.Sorted(maps.Keys(tc.image().Nodes))).Draw(t, "order")
 			placement = append(placement, all[:replicas])
 		}
 		tc.mustApply(metadata.Command{CreateTopic: &metadata.CreateTopic{
@@ -386,7 +418,7 @@ func (tc *testCluster) createRandomTopics(t *rapid.T) {
 func applyRandomNodeChanges(t *rapid.T, h *testCluster) {
 	next := metadata.NodeID(len(h.image().Nodes) + 1)
 	for i := range rapid.IntRange(0, 3).Draw(t, "troubles") {
-		node := rapid.Int32Range(1, int32(next-1)).Draw(t, "node")
+		node := metadata.NodeID(rapid.Int32Range(1, int32(next-1)).Draw(t, "node"))
 		switch rapid.IntRange(0, 2).Draw(t, "trouble") {
 		case 0:
 			h.applyCommand(metadata.Command{
@@ -395,23 +427,17 @@ func applyRandomNodeChanges(t *rapid.T, h *testCluster) {
 				},
 			})
 			next++
+
 		case 1:
-			h.applyCommand(metadata.Command{DrainNode: &metadata.DrainNode{Node: metadata.NodeID(node)}})
+			h.applyCommand(metadata.Command{DrainNode: &metadata.DrainNode{Node: node}})
+
 		case 2:
-			if h.applyCommand(metadata.Command{
-				ReplaceNode: &metadata.ReplaceNode{Node: metadata.NodeID(node)},
-			}).Err == nil {
+			result := h.applyCommand(metadata.Command{ReplaceNode: &metadata.ReplaceNode{Node: node}})
+			if result.Err == nil {
 				// A lost incarnation cannot be reused.
 				disk := uint64(1000*(i+1)) + uint64(node)
-				h.applyCommand(metadata.Command{
-					RegisterNode: &metadata.RegisterNode{
-						Node: metadata.Node{
-							ID:          metadata.NodeID(node),
-							Incarnation: disk,
-							Rack:        h.image().Nodes[metadata.NodeID(node)].Rack,
-						},
-					},
-				})
+				replacement := metadata.Node{ID: node, Incarnation: disk, Rack: h.image().Nodes[node].Rack}
+				h.applyCommand(metadata.Command{RegisterNode: &metadata.RegisterNode{Node: replacement}})
 			}
 		}
 		h.completeMoves()
@@ -433,6 +459,7 @@ func (tc *testCluster) countMisplaced() (n int) {
 	return n
 }
 
+// checkInvariants verifies that a stable cluster is repaired, spread over racks and balanced.
 func (tc *testCluster) checkInvariants(t *rapid.T, racks int) {
 	image := tc.image()
 	for p := range allPartitions(image) {
@@ -442,12 +469,17 @@ func (tc *testCluster) checkInvariants(t *rapid.T, racks int) {
 		}) {
 			continue // awaiting node replacement
 		}
+
 		for _, r := range p.Replicas {
-			if image.IsReplicaLost(r) || !image.Nodes[r.Node].AcceptsReplicas() {
-				t.Fatalf("lost or ineligible replica %+v was not replaced", r)
+			if image.IsReplicaLost(r) {
+				t.Fatalf("lost replica %+v was not replaced", r)
+			}
+			if !image.Nodes[r.Node].AcceptsReplicas() {
+				t.Fatalf("replica %+v was not moved from its ineligible node", r)
 			}
 			in[image.Nodes[r.Node].Rack] = true
 		}
+
 		all := map[string]bool{}
 		for _, n := range image.Nodes {
 			if n.AcceptsReplicas() {
@@ -459,12 +491,13 @@ func (tc *testCluster) checkInvariants(t *rapid.T, racks int) {
 				p.Topic, p.Index, len(in), len(all), len(p.Replicas))
 		}
 	}
+
 	replicas, leaders := tc.loadByNode()
-	if racks == 0 && len(rackSizes(image)) == 1 && imbalance(replicas) > 1 {
-		t.Fatalf("unbalanced replicas: %v", replicas)
+	if racks == 0 && len(rackSizes(image)) == 1 {
+		tc.checkEven("replicas", replicas)
 	}
-	if isFullyReplicated(tc) && imbalance(leaders) > 1 {
-		t.Fatalf("unbalanced leaders: %v", leaders)
+	if isFullyReplicated(tc) {
+		tc.checkEven("leaders", leaders)
 	}
 	for id, n := range image.Nodes {
 		if n.State == metadata.Draining && len(replicas) > 0 {
@@ -481,8 +514,8 @@ func rackSizes(i *metadata.Image) map[string]int {
 	return sizes
 }
 
-// isFullyReplicated reports whether every partition is on every node, so that the leaders can be chosen
-// freely.
+// isFullyReplicated reports whether every partition is on every node, so that the leaders can be
+// chosen freely.
 func isFullyReplicated(h *testCluster) bool {
 	for p := range allPartitions(h.image()) {
 		if len(p.Replicas) < len(h.image().Nodes) {
@@ -500,6 +533,7 @@ func TestNoFlapping(t *testing.T) {
 		h.createRandomTopics(t)
 		h.runUntilStable()
 		at := h.image()
+
 		for range 3 {
 			n := rapid.Int32Range(1, int32(len(at.Nodes))).Draw(t, "node")
 			h.down[metadata.NodeID(n)] = true
@@ -507,6 +541,7 @@ func TestNoFlapping(t *testing.T) {
 			h.down[metadata.NodeID(n)] = false
 			h.runUntilStable()
 		}
+
 		if before := at.Topics; len(before) > 0 && fmt.Sprint(assignments(at)) != fmt.Sprint(assignments(h.image())) {
 			t.Fatalf("assignments changed from %v to %v", assignments(at), assignments(h.image()))
 		}

@@ -8,7 +8,8 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// newRackCluster returns a cluster with three racks, in which node n shares a rack with node n+3, and partition t-0.
+// newRackCluster returns a cluster with three racks, in which node n shares a rack with node n+3,
+// and partition t-0.
 func newRackCluster(t *testing.T, nodes int, pin bool, voters, readers []metadata.NodeID) *testCluster {
 	h := newTestCluster(t, testNodes(nodes, 3)...)
 	h.createTopic("t", voters)
@@ -22,7 +23,8 @@ func newRackCluster(t *testing.T, nodes int, pin bool, voters, readers []metadat
 	return h
 }
 
-// checkSurvivesRackLoss verifies that every rack has fewer than half of the voters of each partition.
+// checkSurvivesRackLoss verifies that every rack has fewer than half of the voters of each
+// partition.
 func (tc *testCluster) checkSurvivesRackLoss() {
 	tc.t.Helper()
 	for p := range allPartitions(tc.image()) {
@@ -44,22 +46,29 @@ func TestVotersAreSpreadAcrossRacks(t *testing.T) {
 		pin                      bool
 		voters, readers, drained ids
 	}{
-		"drain next to a reader":         {9, true, ids{1, 2, 3}, ids{6}, ids{3}},
-		"drain leaves only a reader":     {6, true, ids{1, 2, 3}, ids{6}, ids{3}},
-		"reader alone in its rack":       {4, false, ids{1, 2, 4}, ids{3}, nil},
-		"three of five voters in a rack": {7, false, ids{1, 2, 3, 4, 7}, nil, nil},
+		"drain next to a reader":         {nodes: 9, pin: true, voters: ids{1, 2, 3}, readers: ids{6}, drained: ids{3}},
+		"drain leaves only a reader":     {nodes: 6, pin: true, voters: ids{1, 2, 3}, readers: ids{6}, drained: ids{3}},
+		"reader alone in its rack":       {nodes: 4, voters: ids{1, 2, 4}, readers: ids{3}},
+		"three of five voters in a rack": {nodes: 7, voters: ids{1, 2, 3, 4, 7}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			h := newRackCluster(t, test.nodes, test.pin, test.voters, test.readers)
+
 			for _, n := range test.drained {
 				h.mustApply(metadata.Command{DrainNode: &metadata.DrainNode{Node: n}})
 			}
 			h.runUntilStable()
+
 			h.checkSurvivesRackLoss()
 			p := h.image().Partition("t", 0)
-			if p.ReplicationFactor() != len(test.voters) || len(p.ReadOnlyNodes(nil)) != len(test.readers) ||
-				slices.ContainsFunc(test.drained, func(n metadata.NodeID) bool { return h.image().Nodes[n] != nil }) {
-				t.Errorf("got replicas %+v, want the original counts and a finished drain", p.Replicas)
+			if p.ReplicationFactor() != len(test.voters) {
+				t.Errorf("got voters %v, want %d of them", p.VoterNodes(), len(test.voters))
+			}
+			if got := p.ReadOnlyNodes(nil); len(got) != len(test.readers) {
+				t.Errorf("got read replicas %v, want %d of them", got, len(test.readers))
+			}
+			for _, n := range test.drained {
+				h.checkRemoved(n)
 			}
 		})
 	}
@@ -67,8 +76,10 @@ func TestVotersAreSpreadAcrossRacks(t *testing.T) {
 
 func TestDrainDoesNotPromoteReaderOutsidePinnedRacks(t *testing.T) {
 	h := newRackCluster(t, 5, true, []metadata.NodeID{1, 2, 4}, []metadata.NodeID{3})
+
 	h.mustApply(metadata.Command{DrainNode: &metadata.DrainNode{Node: 4}})
 	h.runUntilStable()
+
 	if got := h.image().Partition("t", 0).VoterNodes(); !slices.Equal(got, []metadata.NodeID{1, 2, 5}) {
 		t.Errorf("got voters %v, want [1 2 5]", got)
 	}
@@ -81,11 +92,12 @@ func TestBalancingWithReadReplicasPreservesRackTolerance(t *testing.T) {
 		h.placeTopic("t", 12, 3)
 		changes, err := planReadReplicas(h.image(), h.usable, h.image().Topics["t"], readers)
 		if err != nil {
-			t.Fatal(err)
+			t.Fatalf("plan %d read replicas: %v", readers, err)
 		}
 		for _, c := range changes {
 			h.mustApply(metadata.Command{AlterReplicas: &c})
 		}
+
 		for added := range slices.Chunk(nodes[3+readers:], 1) {
 			h.addNodes(added)
 			h.runUntilStable()
@@ -100,12 +112,16 @@ func TestDrainOfPinnedPartitionWaitsForItsRack(t *testing.T) {
 		endWait func(*testCluster)
 		want    metadata.NodeID
 	}{
-		"restart":      {func(h *testCluster) { h.down[6] = false }, 6},
-		"failed voter": {func(h *testCluster) { h.down[3] = true }, 4},
-		"cordon":       {func(h *testCluster) { h.mustApply(setNodeConfig(6, configdef.CordonedLogDirs, "*")) }, 4},
-		"unpin": {func(h *testCluster) {
-			h.mustApply(metadata.Command{UnpinReplicas: &metadata.UnpinReplicas{}})
-		}, 4},
+		"restart":      {endWait: func(h *testCluster) { h.down[6] = false }, want: 6},
+		"failed voter": {endWait: func(h *testCluster) { h.down[3] = true }, want: 4},
+		"cordon": {
+			endWait: func(h *testCluster) { h.mustApply(setNodeConfig(6, configdef.CordonedLogDirs, "*")) },
+			want:    4,
+		},
+		"unpin": {
+			endWait: func(h *testCluster) { h.mustApply(metadata.Command{UnpinReplicas: &metadata.UnpinReplicas{}}) },
+			want:    4,
+		},
 	} {
 		for _, started := range []bool{false, true} {
 			h := newRackCluster(t, 6, true, []metadata.NodeID{1, 2, 3}, nil)
@@ -114,6 +130,8 @@ func TestDrainOfPinnedPartitionWaitsForItsRack(t *testing.T) {
 					h.mustApply(m.command())
 				}
 			}
+
+			// While node 6 is down, the replica does not leave its rack.
 			h.mustApply(metadata.Command{DrainNode: &metadata.DrainNode{Node: 3}})
 			if started {
 				applyPlan()
@@ -121,6 +139,7 @@ func TestDrainOfPinnedPartitionWaitsForItsRack(t *testing.T) {
 			h.down[6] = true
 			applyPlan()
 			h.checkSurvivesRackLoss()
+
 			test.endWait(h)
 			applyPlan()
 			if got := h.image().Partition("t", 0).VoterNodes(); got[2] != test.want {

@@ -35,7 +35,7 @@ func TestPlanReadReplicas(t *testing.T) {
 		t.Helper()
 		changes, err := planReadReplicas(image, alwaysUsable, topic, n)
 		if err != nil {
-			t.Fatal(err)
+			t.Fatalf("plan %d read replicas: %v", n, err)
 		}
 		var all []string
 		for _, c := range changes {
@@ -43,19 +43,24 @@ func TestPlanReadReplicas(t *testing.T) {
 		}
 		return strings.Join(all, " ")
 	}
+
+	// Targets are formatted as {node role}, where role 1 is a read replica.
 	if got := places(0); got != "" {
 		t.Errorf("got changes %s, want none", got)
 	}
 	if got, want := places(1), "[{1 0} {2 0} {3 0} {4 1}] [{1 0} {2 0} {3 0} {5 1}]"; got != want {
 		t.Errorf("count 1: got %s, want %s", got, want)
 	}
-	if got, want :=
-		places(3), "[{1 0} {2 0} {3 0} {4 1} {5 1} {6 1}] [{1 0} {2 0} {3 0} {4 1} {5 1} {6 1}]"; got != want {
+	const onAllNodes = "[{1 0} {2 0} {3 0} {4 1} {5 1} {6 1}]"
+	if got, want := places(3), onAllNodes+" "+onAllNodes; got != want {
 		t.Errorf("count 3: got %s, want %s", got, want)
 	}
-	if _, err := planReadReplicas(image, alwaysUsable, topic, 4); err == nil ||
-		!strings.Contains(err.Error(), "at most 3 read replicas are possible, requested 4") {
-		t.Errorf("count 4: got %v, want a too-few-nodes error", err)
+
+	// Impossible counts are rejected.
+	_, err := planReadReplicas(image, alwaysUsable, topic, 4)
+	const wantErr = "at most 3 read replicas are possible, requested 4"
+	if err == nil || !strings.Contains(err.Error(), wantErr) {
+		t.Errorf("count 4: got error %v, want it to contain %q", err, wantErr)
 	}
 	if _, err := planReadReplicas(image, alwaysUsable, topic, -1); err == nil {
 		t.Error("negative count was accepted")
@@ -68,8 +73,11 @@ func TestPlanReadReplicas(t *testing.T) {
 		t.Errorf("count 2: got %s, want %s", got, want)
 	}
 	changes, err := planReadReplicas(image, func(n metadata.NodeID) bool { return n != 2 }, topic, 2)
-	if err != nil || fmt.Sprint(changes[0].Targets) != "[{1 0} {6 1} {5 1}]" {
-		t.Errorf("with node 2 down: got %v, %v; want node 5", changes, err)
+	if err != nil {
+		t.Fatalf("with node 2 down: %v", err)
+	}
+	if got, want := fmt.Sprint(changes[0].Targets), "[{1 0} {6 1} {5 1}]"; got != want {
+		t.Errorf("with node 2 down: got %s, want %s", got, want)
 	}
 	if got, want := places(0), "[{1 0}]"; got != want {
 		t.Errorf("count 0: got %s, want %s", got, want)

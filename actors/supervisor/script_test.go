@@ -41,26 +41,32 @@ func (s *scriptRunner) runDirective(t *testing.T, d *datadriven.TestData) string
 		racks := 0
 		d.MaybeScanArgs(t, "racks", &racks)
 		s.testCluster = newTestCluster(t, testNodes(intArg(t, d, 0), racks)...)
+
 	case "topic":
 		var partitions, replicas int
 		d.ScanArgs(t, "partitions", &partitions)
 		d.ScanArgs(t, "replicas", &replicas)
 		s.placeTopic(d.CmdArgs[0].Key, partitions, replicas)
 		s.testCluster.completeMoves()
+
 	case "down", "up":
 		for at := range d.CmdArgs {
 			s.down[metadata.NodeID(intArg(t, d, at))] = d.Cmd == "down"
 		}
+
 	case "do":
 		var c metadata.Command
 		if err := json.Unmarshal([]byte(d.Input), &c); err != nil {
 			d.Fatalf(t, "%v", err)
 		}
 		s.mustApply(c)
+
 	case "look":
 		return s.runRound()
+
 	case "run":
 		s.runUntilStable()
+
 	default:
 		d.Fatalf(t, "unknown directive %s", d.Cmd)
 	}

@@ -11,13 +11,19 @@ import (
 // BenchmarkPlan plans for 10,000 partitions after a node has joined.
 func BenchmarkPlan(b *testing.B) {
 	for _, c := range []struct{ nodes, racks, topics int }{
-		{6, 0, 1}, {6, 0, 1000}, {6, 3, 10_000}, {30, 0, 1}, {30, 3, 500}, {30, 3, 10_000},
+		{nodes: 6, topics: 1},
+		{nodes: 6, topics: 1000},
+		{nodes: 6, racks: 3, topics: 10_000},
+		{nodes: 30, topics: 1},
+		{nodes: 30, racks: 3, topics: 500},
+		{nodes: 30, racks: 3, topics: 10_000},
 	} {
 		b.Run(fmt.Sprintf("nodes=%d/racks=%d/topics=%d", c.nodes, c.racks, c.topics), func(b *testing.B) {
 			h, nodes := &testCluster{t: b}, testNodes(c.nodes+1, c.racks)
 			h.bootstrap(nodes[:c.nodes])
 			h.placeTopic("t", 10_000, 3)
 			h.addNodes(nodes[c.nodes:])
+
 			// Splitting one topic is much faster than creating thousands.
 			image, size := h.image(), 10_000/c.topics
 			all := image.Topics["t"].Partitions
@@ -25,6 +31,7 @@ func BenchmarkPlan(b *testing.B) {
 			for i := range c.topics {
 				image.Topics[fmt.Sprint(i)] = &metadata.Topic{Partitions: all[i*size : (i+1)*size]}
 			}
+
 			b.ReportAllocs()
 			for b.Loop() {
 				Plan(image, h.usable)
@@ -42,12 +49,14 @@ func TestPlanScalesToManyPartitions(t *testing.T) {
 		h.placeTopic(fmt.Sprint("t", i), MaxPartitionsPerRequest, 3)
 	}
 	h.completeMoves()
+
 	h.mustApply(metadata.Command{RegisterNode: &metadata.RegisterNode{Node: metadata.Node{ID: 7, Incarnation: 7}}})
-	if n := len(Plan(h.image(), h.usable)); n < partitions*3/7 {
-		t.Errorf("too few moves after adding a node: %d", n)
+	if got, want := len(Plan(h.image(), h.usable)), partitions*3/7; got < want {
+		t.Errorf("planned %d moves after adding a node, want at least %d", got, want)
 	}
+
 	h.mustApply(metadata.Command{DrainNode: &metadata.DrainNode{Node: 1}})
-	if n := len(Plan(h.image(), h.usable)); n < partitions/2 {
-		t.Errorf("too few moves after draining a node: %d", n)
+	if got, want := len(Plan(h.image(), h.usable)), partitions/2; got < want {
+		t.Errorf("planned %d moves after draining a node, want at least %d", got, want)
 	}
 }

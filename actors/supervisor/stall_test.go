@@ -32,11 +32,7 @@ func (tc *testCluster) runDefaultRounds(rounds int) (commands int) {
 // decommission.
 func TestDecommissionFailedMoveTarget(t *testing.T) {
 	h := newTestCluster(t, testNodes(5, 0)...)
-	var placement [][]metadata.NodeID
-	for range 40 {
-		placement = append(placement, []metadata.NodeID{1, 2, 3})
-	}
-	h.createTopic("t", placement...)
+	h.createTopic("t", slices.Repeat([][]metadata.NodeID{{1, 2, 3}}, 40)...)
 	h.completeMoves()
 	h.down[4] = true
 	for p := range allPartitions(h.image()) {
@@ -46,8 +42,10 @@ func TestDecommissionFailedMoveTarget(t *testing.T) {
 			},
 		})
 	}
+
 	h.mustApply(metadata.Command{DrainNode: &metadata.DrainNode{Node: 4}})
-	n := h.runDefaultRounds(1000)
+	commands := h.runDefaultRounds(1000)
+
 	left := 0
 	for p := range allPartitions(h.image()) {
 		for _, r := range p.Replicas {
@@ -56,10 +54,11 @@ func TestDecommissionFailedMoveTarget(t *testing.T) {
 			}
 		}
 	}
-	if left > 0 || h.image().Nodes[4] != nil {
-		t.Errorf("after 1000 rounds (%d commands): node 4 has %d replicas, registered = %v; want 0, false",
-			n, left, h.image().Nodes[4] != nil)
+	if left > 0 {
+		t.Errorf("node 4 has %d replicas after %d commands, want 0", left, commands)
 	}
+	h.checkRemoved(4)
+
 	// Further commands are still accepted.
 	h.mustApply(metadata.Command{DrainNode: &metadata.DrainNode{Node: 5}})
 	h.createTopic("u", []metadata.NodeID{1, 2, 3})
@@ -69,11 +68,7 @@ func TestDecommissionFailedMoveTarget(t *testing.T) {
 // A node that fails while rebuilding 40 corrupt replicas in place can be decommissioned.
 func TestDecommissionRebuildingNode(t *testing.T) {
 	h := newTestCluster(t, testNodes(5, 0)...)
-	var placement [][]metadata.NodeID
-	for range 40 {
-		placement = append(placement, []metadata.NodeID{1, 2, 4})
-	}
-	h.createTopic("t", placement...)
+	h.createTopic("t", slices.Repeat([][]metadata.NodeID{{1, 2, 4}}, 40)...)
 	h.completeMoves()
 	h.down[4] = true
 	for p := range allPartitions(h.image()) {
@@ -81,8 +76,10 @@ func TestDecommissionRebuildingNode(t *testing.T) {
 			ReplaceReplica: &metadata.ReplaceReplica{RaftGroup: p.RaftGroup, Replica: p.Replicas[2].ID},
 		})
 	}
+
 	h.mustApply(metadata.Command{DrainNode: &metadata.DrainNode{Node: 4}})
 	n := h.runDefaultRounds(1000)
+
 	if h.image().Nodes[4] != nil {
 		t.Errorf("node 4 was not removed after 1000 rounds (%d commands)", n)
 	}
@@ -102,18 +99,23 @@ func TestMetadataVoterTargetFails(t *testing.T) {
 		if !h.image().Meta.IsReconfiguring() {
 			t.Fatalf("got commands %+v, want a reassignment of the metadata Raft group", out.Commands)
 		}
+
 		h.down[4] = true // before it is a voter
 		h.mustApply(metadata.Command{RegisterNode: &metadata.RegisterNode{Node: metadata.Node{ID: 5, Incarnation: 55}}})
 		if replace { // the operator's last resort
 			h.mustApply(metadata.Command{ReplaceNode: &metadata.ReplaceNode{Node: 4}})
 		}
 		h.runDefaultRounds(300)
+
 		h.mustApply(metadata.Command{DrainNode: &metadata.DrainNode{Node: 4}})
 		h.runDefaultRounds(1000)
-		if h.image().Nodes[3] != nil || h.image().Nodes[4] != nil {
-			t.Errorf("replace=%v: node 3 registered = %v, node 4 registered = %v, want both removed; "+
-				"metadata replicas %+v, leaving %+v", replace,
-				h.image().Nodes[3] != nil, h.image().Nodes[4] != nil, h.image().Meta.Replicas, h.image().Meta.Leaving)
+
+		meta := h.image().Meta
+		for _, id := range []metadata.NodeID{3, 4} {
+			if h.image().Nodes[id] != nil {
+				t.Errorf("replace = %t: node %d is registered, want it removed; metadata replicas %+v, leaving %+v",
+					replace, id, meta.Replicas, meta.Leaving)
+			}
 		}
 	}
 }
@@ -125,6 +127,8 @@ func TestRejectedMoveBacksOff(t *testing.T) {
 	h.createTopic("t", []metadata.NodeID{1, 2, 4}, []metadata.NodeID{1, 2, 4})
 	h.completeMoves()
 	h.mustApply(metadata.Command{DrainNode: &metadata.DrainNode{Node: 4}})
+
+	// For ten minutes, every move of partition 0 is rejected.
 	rejected := h.image().Partition("t", 0).RaftGroup
 	s, tries := New(DefaultLimits), 0
 	var status Status
@@ -142,14 +146,23 @@ func TestRejectedMoveBacksOff(t *testing.T) {
 		h.completeMoves()
 		status = out.Status
 	}
+
 	if tries < 5 || tries > 20 {
 		t.Errorf("got %d attempts in 600 s, want 5 to 20", tries)
 	}
-	if len(status.Rejected) != 1 || status.Rejected[0].Reason != "the reason" {
-		t.Errorf("Rejected = %+v, want the injected error", status.Rejected)
+	if len(status.Rejected) != 1 {
+		t.Fatalf("got rejections %+v in the status, want 1", status.Rejected)
 	}
-	if p := h.image().Partition("t", 1); p.IsReconfiguring() || p.Nodes()[2] == 4 {
-		t.Errorf("unrelated partition did not move: %+v", p)
+	if got := status.Rejected[0].Reason; got != "the reason" {
+		t.Errorf("got rejection reason %q, want %q", got, "the reason")
+	}
+
+	other := h.image().Partition("t", 1)
+	if other.IsReconfiguring() {
+		t.Errorf("the move of the unrelated partition did not finish: %+v", other)
+	}
+	if other.Nodes()[2] == 4 {
+		t.Errorf("got nodes %v for the unrelated partition, want it to leave node 4", other.Nodes())
 	}
 }
 
@@ -159,31 +172,35 @@ func TestCooldownLimitsMovesToSmallNode(t *testing.T) {
 	longtest.Require(t)
 	const capacity, step, day = 6, 10, 24 * 60 * 60
 	h := newTestCluster(t, testNodes(4, 0)...)
-	var placement [][]metadata.NodeID
-	for range 24 {
-		placement = append(placement, []metadata.NodeID{1, 2, 3})
-	}
-	h.createTopic("t", placement...)
+	h.createTopic("t", slices.Repeat([][]metadata.NodeID{{1, 2, 3}}, 24)...)
 	h.completeMoves()
-	s, commands, highest := New(DefaultLimits), 0, 0
+
+	s := New(DefaultLimits)
+	commands, highest := 0, 0
 	for range day / step {
 		out := s.RunRound(Input{Image: h.image(), Usable: h.usable, Seconds: step})
 		commands += len(out.Commands)
 		for _, c := range out.Commands {
 			h.mustApply(c)
 		}
+
+		// Node 4 is unusable while it hosts more than its capacity.
 		has := 0
 		for p := range allPartitions(h.image()) {
 			if slices.Contains(p.Nodes(), 4) {
 				has++
 			}
 		}
-		highest, h.down[4] = max(highest, has), has > capacity
+		highest = max(highest, has)
+		h.down[4] = has > capacity
 		h.completeMoves()
 	}
-	if highest <= capacity || commands > 200 {
-		t.Errorf("node 4 peaked at %d replicas (capacity %d) with %d commands in a day; want an "+
-			"overflow and at most 200", highest, capacity, commands)
+
+	if highest <= capacity {
+		t.Errorf("node 4 peaked at %d replicas, want more than its capacity of %d", highest, capacity)
+	}
+	if commands > 200 {
+		t.Errorf("got %d commands in a day, want at most 200", commands)
 	}
 }
 
@@ -193,14 +210,18 @@ func TestOnlyAutomaticMovesAreRedirected(t *testing.T) {
 		h.createTopic("t", []metadata.NodeID{1, 2, 3})
 		h.completeMoves()
 		h.down[4] = true
+
+		// Only an operator's move waits for the stopped node.
 		p := h.image().Partition("t", 0)
 		h.mustApply(metadata.Command{AlterReplicas: &metadata.AlterReplicas{
 			RaftGroup: p.RaftGroup, Targets: p.TargetsForVoters([]metadata.NodeID{4, 2, 3}), Pin: byOperator,
 		}})
 		h.runDefaultRounds(200)
 		if got := h.image().Partition("t", 0).VoterNodes(); (got[0] == 4) != byOperator {
-			t.Errorf("byOperator = %v: got voters %v", byOperator, got)
+			t.Errorf("byOperator = %t: got voters %v, want node 4 first only for an operator's move", byOperator, got)
 		}
+
+		// Decommissioning the destination ends either kind of move.
 		h.mustApply(metadata.Command{DrainNode: &metadata.DrainNode{Node: 4}})
 		h.runDefaultRounds(200)
 		if h.image().Nodes[4] != nil {

@@ -173,16 +173,19 @@ func TestMoveProgress(t *testing.T) {
 		missing int64
 		rate    float64
 	}{
-		{"not a member yet", f.inSync(0, 1000), 0, 1000, 0},
-		{"copying", f.report(0, 1000, 30, 700), 0.3, 700, 60},
-		{"new leader", f.report(0, 1000, 0, 1000), 0.3, 700, 30},
-		{"complete", f.report(0, 1000, 100, 0), 1, 0, 1000.0 / 15},
+		{name: "not a member yet", report: f.inSync(0, 1000), done: 0, missing: 1000, rate: 0},
+		{name: "copying", report: f.report(0, 1000, 30, 700), done: 0.3, missing: 700, rate: 60},
+		{name: "new leader", report: f.report(0, 1000, 0, 1000), done: 0.3, missing: 700, rate: 30},
+		{name: "complete", report: f.report(0, 1000, 100, 0), done: 1, missing: 0, rate: 1000.0 / 15},
 	} {
 		s := f.runRound(step.report)
 
 		f.expectNoRecovery(s)
-		if got := s.Running[0]; got.Done != step.done || got.BytesLeft != step.missing*mib {
-			t.Errorf("%s: got %+v, want %v done and %d MiB left", step.name, got, step.done, step.missing)
+		if got := s.Running[0].Done; got != step.done {
+			t.Errorf("%s: got %v done, want %v", step.name, got, step.done)
+		}
+		if got, want := s.Running[0].BytesLeft, step.missing*mib; got != want {
+			t.Errorf("%s: got %d bytes left, want %d", step.name, got, want)
 		}
 		if got := s.BytesPerSec / mib; got != step.rate {
 			t.Errorf("%s: got %v MiB/s, want %v", step.name, got, step.rate)

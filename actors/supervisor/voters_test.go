@@ -1,6 +1,7 @@
 package supervisor
 
 import (
+	"maps"
 	"slices"
 	"strings"
 	"testing"
@@ -34,6 +35,17 @@ func (tc *testCluster) isMetadataVoter(n metadata.NodeID) bool {
 	})
 }
 
+func (tc *testCluster) checkVoterReplaced(old, replacement metadata.NodeID) {
+	tc.t.Helper()
+	voters := tc.image().Meta.VoterNodes()
+	if tc.isMetadataVoter(old) {
+		tc.t.Fatalf("got metadata voters %v, want them without node %d", voters, old)
+	}
+	if !tc.isMetadataVoter(replacement) {
+		tc.t.Fatalf("got metadata voters %v, want them to include node %d", voters, replacement)
+	}
+}
+
 // The planner never reverts an accepted AddVoter or RemoveVoter, for random clusters and node
 // changes.
 func TestChosenVotersStay(t *testing.T) {
@@ -44,16 +56,11 @@ func TestChosenVotersStay(t *testing.T) {
 			h.convergeMetadataVoters()
 		}
 		applyRandomNodeChanges(t, h)
-		ids := slices.Sorted(func(yield func(metadata.NodeID) bool) {
-			for id := range h.image().Nodes {
-				if !yield(id) {
-					return
-				}
-			}
-		})
+		ids := slices.Sorted(maps.Keys(h.image().Nodes))
 		for _, id := range ids {
 			h.down[id] = rapid.IntRange(0, 4).Draw(t, "down") == 0
 		}
+
 		for range rapid.IntRange(1, 3).Draw(t, "choices") {
 			h.checkVoterChange(t, rapid.SampledFrom(ids).Draw(t, "node"), rapid.Bool().Draw(t, "add"))
 		}
@@ -70,6 +77,7 @@ func (tc *testCluster) checkVoterChange(t *rapid.T, id metadata.NodeID, add bool
 	if err != nil {
 		return
 	}
+
 	tc.mustApply(metadata.Command{AlterReplicas: &c})
 	tc.convergeMetadataVoters()
 	if tc.isMetadataVoter(id) != add {
@@ -80,18 +88,18 @@ func (tc *testCluster) checkVoterChange(t *rapid.T, id metadata.NodeID, add bool
 func TestRemoveVoterPromotesReplacement(t *testing.T) {
 	h := newTestCluster(t, testNodes(6, 0)...)
 	h.convergeMetadataVoters()
+
 	for _, choice := range []struct {
 		remove, instead metadata.NodeID
-	}{{1, 6}, {6, 1}} {
+	}{{remove: 1, instead: 6}, {remove: 6, instead: 1}} {
 		c, err := RemoveVoter(h.image(), h.usable, choice.remove)
 		if err != nil {
-			t.Fatal(err)
+			t.Fatalf("remove voter %d: %v", choice.remove, err)
 		}
 		h.mustApply(metadata.Command{AlterReplicas: &c})
 		h.convergeMetadataVoters()
-		if h.isMetadataVoter(choice.remove) || !h.isMetadataVoter(choice.instead) {
-			t.Fatalf("node %d did not replace voter %d: %+v", choice.instead, choice.remove, h.image().Meta.Replicas)
-		}
+
+		h.checkVoterReplaced(choice.remove, choice.instead)
 	}
 }
 
@@ -100,18 +108,19 @@ func TestAddVoterReplacesDrainingNode(t *testing.T) {
 	h := newTestCluster(t, testNodes(5, 0)...)
 	h.completeMoves()
 	h.mustApply(metadata.Command{DrainNode: &metadata.DrainNode{Node: 2}})
+
 	if _, err := AddVoter(h.image(), h.usable, 2); err == nil {
 		t.Fatal("AddVoter accepted a draining node")
 	}
+
 	c, err := AddVoter(h.image(), h.usable, 5)
 	if err != nil {
-		t.Fatal(err)
+		t.Fatalf("add voter 5: %v", err)
 	}
 	h.mustApply(metadata.Command{AlterReplicas: &c})
 	h.convergeMetadataVoters()
-	if h.isMetadataVoter(2) || !h.isMetadataVoter(5) {
-		t.Fatalf("node 5 did not replace voter 2: %+v", h.image().Meta.Replicas)
-	}
+
+	h.checkVoterReplaced(2, 5)
 }
 
 func TestDecommissionRequiresLiveMetadataMajority(t *testing.T) {
@@ -155,22 +164,25 @@ func (tc *testCluster) setRacks(racks string) {
 }
 
 func TestMetadataVotersSpreadOverRacks(t *testing.T) {
+	type ids = []metadata.NodeID
 	h := newTestCluster(t, testNodes(9, 0)...)
 	h.convergeMetadataVoters()
+
 	for _, step := range []struct {
 		name, racks string
-		down, want  []metadata.NodeID
+		down, want  ids
 	}{
-		{"the third rack is down", "aaabbbccc", []metadata.NodeID{7, 8, 9}, []metadata.NodeID{1, 2, 3, 4, 5}},
-		{"the third rack is up", "aaabbbccc", nil, []metadata.NodeID{1, 2, 4, 5, 7}},
-		{"a rack fails", "aaabbbccc", []metadata.NodeID{1, 2, 3}, []metadata.NodeID{1, 2, 4, 5, 7}},
-		{"a voter changes racks", "aaabbbacc", []metadata.NodeID{1}, []metadata.NodeID{2, 4, 5, 7, 8}},
+		{name: "the third rack is down", racks: "aaabbbccc", down: ids{7, 8, 9}, want: ids{1, 2, 3, 4, 5}},
+		{name: "the third rack is up", racks: "aaabbbccc", want: ids{1, 2, 4, 5, 7}},
+		{name: "a rack fails", racks: "aaabbbccc", down: ids{1, 2, 3}, want: ids{1, 2, 4, 5, 7}},
+		{name: "a voter changes racks", racks: "aaabbbacc", down: ids{1}, want: ids{2, 4, 5, 7, 8}},
 	} {
 		h.setRacks(step.racks)
 		for id := range h.image().Nodes {
 			h.down[id] = slices.Contains(step.down, id)
 		}
 		h.convergeMetadataVoters()
+
 		if got := slices.Sorted(slices.Values(h.image().Meta.VoterNodes())); !slices.Equal(got, step.want) {
 			t.Fatalf("%s: voters are %v, want %v", step.name, got, step.want)
 		}
@@ -181,9 +193,12 @@ func TestRemoveVoterPreservesRackSpread(t *testing.T) {
 	h := newTestCluster(t, testNodes(7, 0)...)
 	h.setRacks("aaabbbc")
 	h.convergeMetadataVoters()
-	if _, err := RemoveVoter(h.image(), h.usable, 7); err == nil || !strings.Contains(err.Error(), `rack "c"`) {
-		t.Errorf("removing the only voter of a rack returned %v", err)
+
+	_, err := RemoveVoter(h.image(), h.usable, 7)
+	if want := `rack "c"`; err == nil || !strings.Contains(err.Error(), want) {
+		t.Errorf("removing the only voter of a rack: got error %v, want it to name %s", err, want)
 	}
+
 	if _, err := RemoveVoter(h.image(), h.usable, 1); err != nil {
 		t.Errorf("removing a voter with a replacement in its rack: %v", err)
 	}
