@@ -52,11 +52,13 @@ func newStoreWriter(b *testing.B, dir string, size int, advise Advise) func() {
 		b.Fatal(err)
 	}
 	b.Cleanup(func() { s.Close() })
+
 	logs := make([]*logGenerator, benchReplicas)
 	for i := range logs {
-		logs[i] = newLogGenerator(storage.ReplicaID(i+1), 1<<40, min(size, benchEntry))
+		logs[i] = newLogGenerator(storage.ReplicaID(i+1), retainAll, min(size, benchEntry))
 		fillRandom(logs[i].data, uint64(i))
 	}
+
 	n := 0
 	return func() {
 		var group []storage.Append
@@ -81,11 +83,13 @@ func newFileWriter(b *testing.B, dir string, size int, preallocated bool) func()
 		b.Fatal(err)
 	}
 	b.Cleanup(func() { f.Close() })
+
 	if preallocated {
 		if err := unix.Fallocate(int(f.Fd()), 0, 0, 2<<30); err != nil {
 			b.Skip(err)
 		}
 	}
+
 	data := make([]byte, size)
 	fillRandom(data, 1)
 	return func() {
@@ -102,9 +106,11 @@ func newFileWriter(b *testing.B, dir string, size int, preallocated bool) func()
 // fdatasync. The two alternate so that disk conditions are equal. The target is 60%.
 func BenchmarkShare(b *testing.B) {
 	const size, perRound = 1 << 20, 16
-	store, file := newStoreWriter(b, b.TempDir(), size, AdviseDefault), newFileWriter(b, b.TempDir(), size, false)
+	store := newStoreWriter(b, b.TempDir(), size, AdviseDefault)
+	file := newFileWriter(b, b.TempDir(), size, false)
 	var took [2]time.Duration
 	b.SetBytes(2 * perRound * size)
+
 	for b.Loop() {
 		for i, group := range []func(){file, store} {
 			begin := time.Now()
@@ -114,6 +120,7 @@ func BenchmarkShare(b *testing.B) {
 			took[i] += time.Since(begin)
 		}
 	}
+
 	mib := float64(b.N * perRound)
 	b.ReportMetric(mib/took[0].Seconds(), "file-MiB/s")
 	b.ReportMetric(mib/took[1].Seconds(), "store-MiB/s")
@@ -137,11 +144,13 @@ func measureWrites(b *testing.B, dir string, size int, group func()) {
 	b.SetBytes(int64(size))
 	before, known := deviceWrites(dir)
 	used := cpuTime(b)
+
 	for b.Loop() {
 		begin := time.Now()
 		group()
 		took = append(took, time.Since(begin))
 	}
+
 	b.ReportMetric((cpuTime(b)-used).Seconds()/float64(len(took)*size)*(1<<30), "cpu-s/GiB")
 	slices.Sort(took)
 	b.ReportMetric(took[len(took)/2].Seconds()*1000, "p50-ms")

@@ -32,20 +32,12 @@ import (
 func TestBitFlipIsDetectedOrHarmless(t *testing.T) {
 	longtest.Require(t)
 	random := rand.New(rand.NewPCG(1, 2))
-	for _, c := range []struct {
-		name  string
-		dir   string
-		kinds []string
-	}{
-		{"closed", closedStore(t), []string{
-			"*.vlog", "*.sst", "MANIFEST", "DISCARD", "KEYREGISTRY", floorName, identityName,
-		}},
-		{"killed", killedStore(t), []string{"00001.mem", "00002.mem", "MANIFEST", "000001.vlog"}},
-	} {
+	for _, c := range bitFlipTargets(t) {
 		original := snapshotDir(t, c.dir)
 		s := mustOpen(t, original.copyToTempDir(t))
 		want := describeContents(t, s)
 		mustClose(t, s)
+
 		for _, kind := range c.kinds {
 			found := map[string]int{}
 			for range 6 {
@@ -62,17 +54,38 @@ func TestBitFlipIsDetectedOrHarmless(t *testing.T) {
 	}
 }
 
+// bitFlipTarget is a store directory and the name patterns of the files to corrupt.
+type bitFlipTarget struct {
+	name  string
+	dir   string
+	kinds []string
+}
+
+func bitFlipTargets(t *testing.T) []bitFlipTarget {
+	t.Helper()
+	return []bitFlipTarget{
+		{
+			name:  "closed",
+			dir:   closedStore(t),
+			kinds: []string{"*.vlog", "*.sst", "MANIFEST", "DISCARD", "KEYREGISTRY", floorName, identityName},
+		},
+		{name: "killed", dir: killedStore(t), kinds: []string{"00001.mem", "00002.mem", "MANIFEST", "000001.vlog"}},
+	}
+}
+
 // closedStore returns a cleanly closed store with tables, two value log files and discard
 // statistics.
 func closedStore(t *testing.T) string {
 	t.Helper()
 	dir := populatedDir(t)
 	rotateValueLog(t, dir)
+
 	s := mustOpen(t, dir)
 	if err := s.WriteNode(storage.Node{NodeID: 3, Incarnation: 77, Run: storage.Run{Number: 2}}); err != nil {
 		t.Fatal(err)
 	}
 	mustClose(t, s)
+
 	hint := make([]byte, 1<<20)
 	hint[7], hint[14] = 1, 1 // 256 bytes of file 1
 	if err := os.WriteFile(filepath.Join(dir, discardName), hint, 0o600); err != nil {
@@ -92,6 +105,8 @@ func killedStore(t *testing.T) string {
 	if err != nil {
 		t.Fatal(err)
 	}
+
+	// Find the end of the fifth transaction.
 	r := bytes.NewReader(data[logHeaderBytes:])
 	at, seen := 0, 0
 	for at == 0 {
@@ -99,17 +114,23 @@ func killedStore(t *testing.T) string {
 		if !ok {
 			t.Fatalf("memtable log ends after %d transactions, want at least 5", seen)
 		}
-		if meta&bitFinTxn != 0 {
-			if seen++; seen == 5 {
-				at = len(data) - r.Len()
-			}
+		if meta&bitFinTxn == 0 {
+			continue
+		}
+		seen++
+		if seen == 5 {
+			at = len(data) - r.Len()
 		}
 	}
+
+	// Move the later transactions to a second log.
 	second := append(bytes.Clone(data[:logHeaderBytes]), bytes.TrimRight(data[at:], "\x00")...)
 	if err := errors.Join(os.WriteFile(first, data[:at], 0o600),
 		os.WriteFile(filepath.Join(dir, "00002.mem"), append(second, 0, 0, 0, 0), 0o600)); err != nil {
 		t.Fatal(err)
 	}
+
+	// Record all transactions as acknowledged.
 	f, _, err := openFloor(dir)
 	if err := errors.Join(err, f.advance(scanMemtableLog(second).to), f.close()); err != nil {
 		t.Fatal(err)
@@ -129,17 +150,19 @@ func snapshotDir(t *testing.T, dir string) dirSnapshot {
 	if err != nil {
 		t.Fatal(err)
 	}
-	i := dirSnapshot{}
+
+	snapshot := dirSnapshot{}
 	for _, f := range all {
 		content, err := os.ReadFile(filepath.Join(dir, f.Name()))
 		if err != nil {
 			t.Fatal(err)
 		}
-		file := i[f.Name()]
-		file.content, file.length = bytes.Clone(bytes.TrimRight(content, "\x00")), int64(len(content))
-		i[f.Name()] = file
+		file := snapshot[f.Name()]
+		file.content = bytes.Clone(bytes.TrimRight(content, "\x00"))
+		file.length = int64(len(content))
+		snapshot[f.Name()] = file
 	}
-	return i
+	return snapshot
 }
 
 // copyToTempDir writes the snapshot to a new directory and returns its path.
@@ -168,9 +191,11 @@ func (s dirSnapshot) flipRandomBit(t *testing.T, dir, kind string, random *rand.
 	if len(names) == 0 {
 		t.Fatalf("no file matches %s", kind)
 	}
+
 	name := names[random.IntN(len(names))]
 	content := s[name].content
 	at, bit := random.IntN(len(content)), random.IntN(8)
+
 	f, err := os.OpenFile(filepath.Join(dir, name), os.O_RDWR, 0)
 	if err != nil {
 		t.Fatal(err)
@@ -182,13 +207,20 @@ func (s dirSnapshot) flipRandomBit(t *testing.T, dir, kind string, random *rand.
 	return fmt.Sprintf("bit %d of byte %d of %s", bit, at, name)
 }
 
+// detectionOutcome opens a corrupted store and describes how it handles the corruption. The result
+// is empty if the contents differ from want without any report.
 func detectionOutcome(t *testing.T, dir, want string) (outcome string) {
 	t.Helper()
 	s, err := Open(testOptions(t, dir))
-	if unreadable := (*storage.UnreadableError)(nil); errors.As(err, &unreadable) &&
-		errors.Is(err, storage.ErrCorrupt) {
-		if strings.Contains(want, "node 3") && (!unreadable.HasNode || unreadable.Node.Incarnation != 77) {
-			t.Errorf("error lacks the node identity: %+v", unreadable)
+	var unreadable *storage.UnreadableError
+	if errors.As(err, &unreadable) && errors.Is(err, storage.ErrCorrupt) {
+		if strings.Contains(want, "node 3") {
+			if !unreadable.HasNode {
+				t.Errorf("error lacks the node identity: %+v", unreadable)
+			}
+			if got := unreadable.Node.Incarnation; got != 77 {
+				t.Errorf("error %q has incarnation %d, want 77", err, got)
+			}
 		}
 		return "at open"
 	}
@@ -196,6 +228,7 @@ func detectionOutcome(t *testing.T, dir, want string) (outcome string) {
 		t.Fatal(err)
 	}
 	defer mustClose(t, s)
+
 	if len(s.SuspectReplicas()) > 0 {
 		return "a replica is suspect"
 	}
@@ -219,10 +252,8 @@ func describeContents(t *testing.T, s *Store) string {
 	if !errors.Is(err, storage.ErrNotFound) {
 		out += fmt.Sprintf("node %d of %d, %v\n", n.NodeID, n.Incarnation, err)
 	}
-	states, err := s.Replicas()
-	if err != nil {
-		t.Fatal(err)
-	}
+
+	states := mustReplicas(t, s)
 	for _, state := range states {
 		sum := sha256.New()
 		for i := state.Start.Index + 1; i <= state.Last.Index; i++ {
@@ -236,6 +267,7 @@ func describeContents(t *testing.T, s *Store) string {
 			}
 			sum.Write(entries[0].Data)
 		}
+
 		c, err := s.Checkpoint(state.Replica)
 		if errors.Is(err, storage.ErrCorrupt) {
 			out += "corrupted\n"
@@ -257,10 +289,14 @@ func TestManifestTornTailVersusCorruptLength(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
+	// A record that declares 40 bytes but has fewer is torn.
 	if err := os.WriteFile(path, append(bytes.Clone(original), 0, 0, 0, 40, 1, 2, 3, 4, 5, 6), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	mustClose(t, mustOpen(t, snapshotDir(t, dir).copyToTempDir(t)))
+
+	// The same symptom in the first record is corruption.
 	flipped := bytes.Clone(original)
 	flipped[8+3] ^= 1 << 4 // the length of the first record
 	if err := os.WriteFile(path, flipped, 0o600); err != nil {
@@ -279,6 +315,7 @@ func TestMinimalManifestBitFlips(t *testing.T) {
 	s := mustOpen(t, dir)
 	mustWrite(t, s, newLogGenerator(1, 8, 100).nextAppend(1))
 	mustClose(t, s)
+
 	path := filepath.Join(dir, "MANIFEST")
 	original, err := os.ReadFile(path)
 	if err != nil {
@@ -288,17 +325,24 @@ func TestMinimalManifestBitFlips(t *testing.T) {
 	o.setDefaults()
 	b := o.badgerOptions(&failStopLogger{log: o.Logger, fatal: o.Fatal})
 	want, err := checkManifest(dir, b)
-	if err != nil || len(want) != 1 {
-		t.Fatalf("tables %v, %v", want, err)
+	if err != nil {
+		t.Fatalf("check the intact manifest: %v", err)
 	}
+	if len(want) != 1 {
+		t.Fatalf("the intact manifest has tables %v, want one", want)
+	}
+
 	for bit := range 8 * len(original) {
 		flipped := bytes.Clone(original)
 		flipped[bit/8] ^= 1 << (bit % 8)
 		if err := os.WriteFile(path, flipped, 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if got, err := checkManifest(dir, b); !errors.Is(err, storage.ErrCorrupt) && !slices.Equal(got, want) {
-			t.Errorf("bit %d of byte %d of %d flipped: got tables %v, error %v", bit%8, bit/8, len(original), got, err)
+
+		got, err := checkManifest(dir, b)
+		if !errors.Is(err, storage.ErrCorrupt) && !slices.Equal(got, want) {
+			t.Errorf("bit %d of byte %d of %d flipped: got tables %v and error %v, want tables %v or ErrCorrupt",
+				bit%8, bit/8, len(original), got, err, want)
 		}
 	}
 }
@@ -309,10 +353,11 @@ func TestOpenIgnoresIncompleteTable(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(dir, "000099.sst"), make([]byte, 5000), 0o600); err != nil {
 		t.Fatal(err)
 	}
+
 	s := mustOpen(t, dir)
 	defer mustClose(t, s)
-	if states, err := s.Replicas(); err != nil || len(states) != 3 {
-		t.Fatalf("%+v, %v", states, err)
+	if states := mustReplicas(t, s); len(states) != 3 {
+		t.Fatalf("got replicas %+v, want 3", states)
 	}
 }
 
@@ -324,10 +369,11 @@ func TestOpenRemovesEmptyLogs(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	s := mustOpen(t, dir)
 	defer mustClose(t, s)
-	if states, err := s.Replicas(); err != nil || len(states) != 3 {
-		t.Fatalf("%+v, %v", states, err)
+	if states := mustReplicas(t, s); len(states) != 3 {
+		t.Fatalf("got replicas %+v, want 3", states)
 	}
 }
 
@@ -338,6 +384,8 @@ func TestQuarantine(t *testing.T) {
 	if err := os.Rename(closedStore(t), dir); err != nil {
 		t.Fatal(err)
 	}
+
+	// A corrupt table makes the store unreadable, but the error still identifies the node.
 	table := files.Newest(dir, "*.sst")
 	content, err := os.ReadFile(table)
 	if err != nil {
@@ -347,39 +395,67 @@ func TestQuarantine(t *testing.T) {
 	if err := os.WriteFile(table, content, 0o600); err != nil {
 		t.Fatal(err)
 	}
+	_, err = Open(testOptions(t, dir))
 	var unreadable *storage.UnreadableError
-	if _, err := Open(testOptions(t, dir)); !errors.As(err, &unreadable) || !unreadable.HasNode ||
-		unreadable.Node.NodeID != 3 {
-		t.Fatalf("Open with corrupt table = %v, want UnreadableError for node 3", err)
+	if !errors.As(err, &unreadable) {
+		t.Fatalf("Open with corrupt table = %v, want UnreadableError", err)
 	}
+	if !unreadable.HasNode {
+		t.Fatalf("error lacks the node identity: %+v", unreadable)
+	}
+	if got := unreadable.Node.NodeID; got != 3 {
+		t.Fatalf("error has node ID %d, want 3", got)
+	}
+
+	// The quarantine preserves the files.
 	begin := storage.Node{NodeID: 3, Incarnation: 78, RetiredIncarnation: 77}
 	where, err := Quarantine(dir, unreadable.Cause, begin)
-	if err != nil || where != dir+".quarantined-1" {
-		t.Fatalf("Quarantine = %s, %v", where, err)
+	if err != nil {
+		t.Fatalf("Quarantine: %v", err)
 	}
-	if got, err := os.ReadFile(filepath.Join(where, filepath.Base(table))); err != nil || !bytes.Equal(got, content) {
-		t.Fatalf("quarantined table differs from the original: %v", err)
+	if want := dir + ".quarantined-1"; where != want {
+		t.Fatalf("Quarantine = %s, want %s", where, want)
 	}
-	if err := os.Rename(dir, dir+nextSuffix); err != nil { // a crash between the two renames
+	preserved, err := os.ReadFile(filepath.Join(where, filepath.Base(table)))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if !bytes.Equal(preserved, content) {
+		t.Fatalf("the quarantined table %s", describeDifference(preserved, content))
+	}
+
+	// Open completes a quarantine that crashed between its two renames.
+	if err := os.Rename(dir, dir+nextSuffix); err != nil {
 		t.Fatal(err)
 	}
 	s := mustOpen(t, dir)
 	n, err := s.Node()
-	if err != nil || n.Incarnation != 78 || n.RetiredIncarnation != 77 {
-		t.Fatalf("unexpected node record in replacement store: %+v, %v", n, err)
+	if err != nil {
+		t.Fatalf("read the node record of the replacement store: %v", err)
 	}
-	if e := s.QuarantinedStores(); len(e) != 1 || e[0].Dir != where ||
-		!strings.Contains(e[0].Cause, filepath.Base(table)) || e[0].Bytes == 0 || e[0].At.IsZero() {
-		t.Fatalf("unexpected quarantined stores: %+v", e)
+	if n.Incarnation != 78 {
+		t.Errorf("Incarnation = %d, want 78", n.Incarnation)
 	}
+	if n.RetiredIncarnation != 77 {
+		t.Errorf("RetiredIncarnation = %d, want 77", n.RetiredIncarnation)
+	}
+	checkOnlyQuarantined(t, s, where, filepath.Base(table))
+
+	// A second quarantine gets its own directory.
 	n.Run.Number = 1
 	if err := s.WriteNode(n); err != nil {
 		t.Fatal(err)
 	}
 	mustClose(t, s)
-	if where, err = Quarantine(dir, storage.ErrCorrupt, begin); err != nil || where != dir+".quarantined-2" {
-		t.Fatalf("second Quarantine = %s, %v", where, err)
+	where, err = Quarantine(dir, storage.ErrCorrupt, begin)
+	if err != nil {
+		t.Fatalf("second Quarantine: %v", err)
 	}
+	if want := dir + ".quarantined-2"; where != want {
+		t.Fatalf("second Quarantine = %s, want %s", where, want)
+	}
+
+	// Both can be deleted.
 	s = mustOpen(t, dir)
 	defer mustClose(t, s)
 	for _, e := range s.QuarantinedStores() {
@@ -392,6 +468,29 @@ func TestQuarantine(t *testing.T) {
 	}
 }
 
+// checkOnlyQuarantined checks that s lists exactly one quarantined store, and describes it fully.
+func checkOnlyQuarantined(t *testing.T, s *Store, dir, cause string) {
+	t.Helper()
+	all := s.QuarantinedStores()
+	if len(all) != 1 {
+		t.Fatalf("got quarantined stores %+v, want one", all)
+	}
+
+	got := all[0]
+	if got.Dir != dir {
+		t.Errorf("quarantined store: Dir = %s, want %s", got.Dir, dir)
+	}
+	if !strings.Contains(got.Cause, cause) {
+		t.Errorf("quarantined store: Cause = %q, want it to contain %q", got.Cause, cause)
+	}
+	if got.Bytes == 0 {
+		t.Errorf("quarantined store: Bytes = 0, want the size of %s", got.Dir)
+	}
+	if got.At.IsZero() {
+		t.Errorf("quarantined store: At = %v, want the time of the quarantine", got.At)
+	}
+}
+
 // If Badger's files are deleted but NODE remains, the empty store must not adopt the old
 // incarnation.
 func TestEmptyStoreIgnoresStaleIdentityFile(t *testing.T) {
@@ -400,6 +499,7 @@ func TestEmptyStoreIgnoresStaleIdentityFile(t *testing.T) {
 		false); err != nil {
 		t.Fatal(err)
 	}
+
 	s := mustOpen(t, dir)
 	defer mustClose(t, s)
 	if n, err := s.Node(); !errors.Is(err, storage.ErrNotFound) {
@@ -418,25 +518,36 @@ func TestIdentityFileTracksNodeRecord(t *testing.T) {
 		Run:         storage.Run{Number: 1, ID: 5},
 		Peers:       map[storage.NodeID]storage.Run{1: {Number: 1}},
 	}
-	for i, c := range []struct {
+
+	for _, c := range []struct {
+		name    string
 		change  func()
 		written bool
 	}{
-		{func() {}, true}, {func() {
+		{name: "first record", change: func() {}, written: true},
+		{name: "durable versions", written: false, change: func() {
 			n.Run.DurableVersion = 9
 			n.Peers[1] = storage.Run{Number: 1, DurableVersion: 99}
-		}, false},
-		{func() { n.BootstrapMembers = map[storage.NodeID]uint64{3: 77} }, true},
-		{func() { n.Peers[1] = storage.Run{Number: 2} }, true}, {func() { n.Run.Number = 2 }, true},
+		}},
+		{name: "bootstrap members", written: true, change: func() {
+			n.BootstrapMembers = map[storage.NodeID]uint64{3: 77}
+		}},
+		{name: "peer's run", change: func() { n.Peers[1] = storage.Run{Number: 2} }, written: true},
+		{name: "own run", change: func() { n.Run.Number = 2 }, written: true},
 	} {
 		c.change()
 		before, _ := readIdentity(dir)
+
 		if err := s.WriteNode(n); err != nil {
 			t.Fatal(err)
 		}
+
 		after, err := readIdentity(dir)
-		if written := !reflect.DeepEqual(before, after); err != nil || written != c.written {
-			t.Errorf("change %d: written %v, want %v (%v)", i, written, c.written, err)
+		if err != nil {
+			t.Fatalf("%s: read the NODE file: %v", c.name, err)
+		}
+		if written := !reflect.DeepEqual(before, after); written != c.written {
+			t.Errorf("%s: NODE file rewritten = %t, want %t", c.name, written, c.written)
 		}
 	}
 }

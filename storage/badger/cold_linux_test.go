@@ -1,6 +1,7 @@
 package badger
 
 import (
+	"fmt"
 	"os"
 	"testing"
 	"unsafe"
@@ -18,12 +19,16 @@ func writeSmallEntries(t testing.TB, s *Store) {
 	if !s.options.DisableExtents {
 		t.Fatal("bulk writes would go to extent files and never fill the value log")
 	}
-	l, other := newLogGenerator(1, 1<<40, 4<<10), newLogGenerator(2, 1<<40, 4<<10)
+
+	l := newLogGenerator(1, retainAll, 4<<10)
+	other := newLogGenerator(2, retainAll, 4<<10)
 	fillRandom(l.data, 1)
 	for range 100 {
 		mustWrite(t, s, l.nextAppend(10), other.nextAppend(10))
 	}
-	first, rest := files.Newest(s.options.Dir, "*.vlog"), newLogGenerator(3, 1<<40, 1<<20)
+
+	first := files.Newest(s.options.Dir, "*.vlog")
+	rest := newLogGenerator(3, retainAll, 1<<20)
 	for files.Newest(s.options.Dir, "*.vlog") == first {
 		mustWrite(t, s, rest.nextAppend(4))
 	}
@@ -54,6 +59,7 @@ func cachedPagesInRange(t *testing.T, path string, offset int64, bytes int) (n i
 		t.Fatal(err)
 	}
 	defer unix.Munmap(mapped)
+
 	pages := make([]byte, (len(mapped)+4095)>>12)
 	if _, _, err := unix.Syscall(unix.SYS_MINCORE, uintptr(unsafe.Pointer(&mapped[0])), uintptr(len(mapped)),
 		uintptr(unsafe.Pointer(&pages[0]))); err != 0 {
@@ -72,22 +78,26 @@ func TestOpenReadsOnlyLogTails(t *testing.T) {
 
 	dir := t.TempDir()
 	s := mustOpen(t, dir)
-	first, between := files.Newest(dir, "*.vlog"), newLogGenerator(1, 1<<40, 120<<10)
+	first := files.Newest(dir, "*.vlog")
+	between := newLogGenerator(1, retainAll, 120<<10)
 	for r := range storage.ReplicaID(140) {
-		mustWrite(t, s, newLogGenerator(r+2, 1<<40, 2<<10).nextAppend(1), between.nextAppend(1))
+		mustWrite(t, s, newLogGenerator(r+2, retainAll, 2<<10).nextAppend(1), between.nextAppend(1))
 	}
-	for rest := newLogGenerator(1000, 1<<40, 1<<20); files.Newest(dir, "*.vlog") == first; {
+	for rest := newLogGenerator(1000, retainAll, 1<<20); files.Newest(dir, "*.vlog") == first; {
 		mustWrite(t, s, rest.nextAppend(4))
 	}
 	mustClose(t, s)
 	if err := evictFile(first); err != nil {
 		t.Fatal(err)
 	}
+
 	s = mustOpen(t, dir)
 	defer mustClose(t, s)
-	if n := cachedPages(t, first); len(s.SuspectReplicas()) > 0 || n > 3000 {
-		t.Errorf("read %d of 4096 pages, but the tails occupy about 300; suspect replicas: %v", n, s.SuspectReplicas())
+
+	if n := cachedPages(t, first); n > 3000 {
+		t.Errorf("Open read %d of 4096 pages, want at most 3000; the tails occupy about 300", n)
 	}
+	checkNoSuspect(t, s, "after Open")
 }
 
 // cachedFraction returns the resident fraction of the pages of large entries [lo, hi).
@@ -95,7 +105,8 @@ func cachedFraction(t *testing.T, s *Store, r storage.ReplicaID, lo, hi uint64) 
 	resident, all := 0, 0
 	for _, x := range indexedExtents(t, s, r) {
 		if lo <= x.from && x.to <= hi {
-			resident += cachedPagesInRange(t, extentPath(s.options.Dir, x), int64(x.extent.Block)<<12, int(x.extent.Bytes))
+			path := extentPath(s.options.Dir, x)
+			resident += cachedPagesInRange(t, path, int64(x.extent.Block)<<12, int(x.extent.Bytes))
 			all += int(x.extent.Bytes+4095) >> 12
 		}
 	}
@@ -113,27 +124,27 @@ func TestColdEntriesBypassPageCache(t *testing.T) {
 	s := openWithExtents(t, t.TempDir())
 	defer mustClose(t, s)
 	const size, each = 100_001, 3
-	leader, follower, other :=
-		newLogGenerator(1, 1<<40, size), newLogGenerator(2, 1<<40, size), newLogGenerator(4, 1<<40, size)
+	leader := newLogGenerator(1, retainAll, size)
+	follower := newLogGenerator(2, retainAll, size)
+	other := newLogGenerator(4, retainAll, size)
 	fillRandom(leader.data, 1)
 	fillRandom(follower.data, 2)
+
 	const writes = 20
 	for range writes {
 		mustWrite(t, s, follower.nextAppend(each), leader.nextAppend(each), other.nextAppend(each))
 	}
 
 	if fraction := cachedFraction(t, s, 2, 11, 11+writes*each); fraction > 0.1 {
-		t.Errorf("%.2f of a follower's entries are cached", fraction)
+		t.Errorf("%.2f of a follower's entries are cached, want at most 0.1", fraction)
 	}
 	if fraction := cachedFraction(t, s, 1, 11, 11+writes*each); fraction < 0.9 {
-		t.Errorf("only %.2f of a leader's entries are cached", fraction)
+		t.Errorf("%.2f of a leader's entries are cached, want at least 0.9", fraction)
 	}
 
 	for _, l := range []*logGenerator{leader, follower} {
-		if got, err := s.Entries(l.state.Replica, 11, 11+writes*each, 1<<30); err != nil || len(got) != writes*each ||
-			!allHaveData(got, l.data) {
-			t.Errorf("replica %d has %d entries, %v", l.state.Replica, len(got), err)
-		}
+		got := mustRead(t, s, l.state.Replica, 11, 11+writes*each, 1<<30)
+		checkEntries(t, fmt.Sprint("replica ", l.state.Replica), got, writes*each, l.data)
 	}
 }
 
@@ -145,6 +156,7 @@ func BenchmarkHotEntries(b *testing.B) {
 	}
 	defer s.Close()
 	writeSmallEntries(b, s)
+
 	b.SetBytes(1000 * 4 << 10)
 	used := cpuTime(b)
 	for b.Loop() {

@@ -14,17 +14,19 @@ import (
 // Badger 4.9.6 deletes a compaction's input tables even if it fails to write the output.
 func TestFailedCompactionLosesNoData(t *testing.T) {
 	dir := t.TempDir()
-	l := newLogGenerator(1, 1<<40, 100)
+	l := newLogGenerator(1, retainAll, 100)
 	for failed := false; !failed; {
 		s := mustOpen(t, dir)
 		mustWrite(t, s, l.nextAppend(1000))
 		mustClose(t, s) // flushes a level 0 table
 		failed = tryFailCompaction(t, dir)
 	}
+
 	s := mustOpen(t, dir)
 	defer mustClose(t, s)
-	if state := s.records[1].State; len(s.SuspectReplicas()) > 0 || state.Last != l.state.Last {
-		t.Fatalf("the log ends at %v, want %v; suspect: %v", state.Last, l.state.Last, s.SuspectReplicas())
+	checkNoSuspect(t, s, "after the failed compaction")
+	if got := s.records[1].State.Last; got != l.state.Last {
+		t.Fatalf("the log ends at %v, want %v", got, l.state.Last)
 	}
 }
 
@@ -40,7 +42,9 @@ func tryFailCompaction(t *testing.T, dir string) bool {
 		t.Fatal(err)
 	}
 	defer s.Close() // returns an error after the failure
+
 	names := blockNextTableNames(t, s)
+
 	deadline := time.After(polltest.HangTimeout)
 	for poll := time.NewTicker(time.Millisecond); ; {
 		select {
@@ -67,6 +71,7 @@ func blockNextTableNames(t *testing.T, s *Store) (names []string) {
 	for _, info := range s.db.Tables() {
 		newest = max(newest, info.ID)
 	}
+
 	for id := newest + 1; id < newest+5; id++ {
 		name := table.NewFilename(id, s.options.Dir)
 		f, err := os.OpenFile(name, os.O_CREATE|os.O_EXCL, 0o600)

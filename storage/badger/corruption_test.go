@@ -2,8 +2,10 @@ package badger
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -46,10 +48,13 @@ func populate(t *testing.T, s *Store) {
 				Machine:  make([]byte, 3000),
 			},
 		}
+
 		for i := uint64(11); i <= 50; i++ {
 			e := crashEntry(r, i)
 			e.Data = append(e.Data, make([]byte, 1000)...)
-			if a.Entries, a.State.Last.Index = append(a.Entries, e), i; i%10 == 0 {
+			a.Entries = append(a.Entries, e)
+			a.State.Last.Index = i
+			if i%10 == 0 {
 				mustWrite(t, s, a)
 				a.Entries, a.Checkpoint = nil, nil
 			}
@@ -107,6 +112,7 @@ func updateRawDB(t *testing.T, dir string, f func(*badger.Txn) error) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	version := db.MaxVersion()
 	txn := db.NewTransactionAt(version, true)
 	if err := errors.Join(f(txn), txn.Set(versionKey, []byte{1}), txn.CommitAt(version+1, nil),
@@ -117,31 +123,37 @@ func updateRawDB(t *testing.T, dir string, f func(*badger.Txn) error) {
 
 // Each kind of corruption makes only replica 2 suspect, with a matching reason.
 func TestCorruptionMakesOnlyAffectedReplicaSuspect(t *testing.T) {
+	deleteKey := func(key []byte) func(*badger.Txn) error {
+		return func(txn *badger.Txn) error { return txn.Delete(key) }
+	}
+	setKey := func(key, value []byte) func(*badger.Txn) error {
+		return func(txn *badger.Txn) error { return txn.Set(key, value) }
+	}
+	recordKey := replicaKey('H', 2)
+	otherRecord := encodeRecord(replicaRecord{ReplicaStatus: storage.ReplicaStatus{State: storage.State{Replica: 3}}})
+
 	for _, c := range []struct {
 		name    string
 		corrupt func(*badger.Txn) error
 		reason  string
 	}{
-		{"an entry is missing", func(txn *badger.Txn) error { return txn.Delete(packOf(2, 21, 31).key()) },
-			"entry 21 is missing"},
-		{"the first entry is missing", func(txn *badger.Txn) error { return txn.Delete(packOf(2, 11, 21).key()) },
-			"entry 11 is missing"},
-		{"the last entry is missing", func(txn *badger.Txn) error { return txn.Delete(packOf(2, 41, 51).key()) },
-			"entry 41 is missing"},
-		{"the record is missing", func(txn *badger.Txn) error { return txn.Delete(replicaKey('H', 2)) },
-			"replica record is missing"},
-		{"the record is torn", func(txn *badger.Txn) error { return txn.Set(replicaKey('H', 2), []byte("torn")) },
-			"replica record:"},
-		{"record of another replica", func(txn *badger.Txn) error {
-			return txn.Set(replicaKey('H', 2),
-				encodeRecord(replicaRecord{ReplicaStatus: storage.ReplicaStatus{State: storage.State{Replica: 3}}}))
-		}, "belongs to replica 3"},
-		{"an older record", func(txn *badger.Txn) error {
-			return putRawPack(txn, 51, 52)
-		}, "newer than the replica record"},
-		{"the checkpoint is missing", func(txn *badger.Txn) error { return txn.Delete(chunkKey(2, 0)) }, "checkpoint:"},
-		{"the checkpoint is torn", func(txn *badger.Txn) error { return txn.Set(chunkKey(2, 0), []byte("torn")) },
-			"checkpoint:"},
+		{name: "an entry is missing", corrupt: deleteKey(packOf(2, 21, 31).key()), reason: "entry 21 is missing"},
+		{
+			name:    "the first entry is missing",
+			corrupt: deleteKey(packOf(2, 11, 21).key()),
+			reason:  "entry 11 is missing",
+		},
+		{name: "the last entry is missing", corrupt: deleteKey(packOf(2, 41, 51).key()), reason: "entry 41 is missing"},
+		{name: "the record is missing", corrupt: deleteKey(recordKey), reason: "replica record is missing"},
+		{name: "the record is torn", corrupt: setKey(recordKey, []byte("torn")), reason: "replica record:"},
+		{name: "record of another replica", corrupt: setKey(recordKey, otherRecord), reason: "belongs to replica 3"},
+		{
+			name:    "an older record",
+			corrupt: func(txn *badger.Txn) error { return putRawPack(txn, 51, 52) },
+			reason:  "newer than the replica record",
+		},
+		{name: "the checkpoint is missing", corrupt: deleteKey(chunkKey(2, 0)), reason: "checkpoint:"},
+		{name: "the checkpoint is torn", corrupt: setKey(chunkKey(2, 0), []byte("torn")), reason: "checkpoint:"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			dir := populatedDir(t)
@@ -156,36 +168,36 @@ func TestCorruptionMakesOnlyAffectedReplicaSuspect(t *testing.T) {
 func checkOnlyReplica2Suspect(t *testing.T, dir, reason string) {
 	t.Helper()
 	s := mustOpen(t, dir)
-	suspect := s.SuspectReplicas()
-	if err := suspect[2]; len(suspect) != 1 || !errors.Is(err, storage.ErrCorrupt) ||
-		!strings.Contains(err.Error(), reason) {
-		t.Fatalf("suspect: %v, want replica 2 and %q", suspect, reason)
+	checkSuspect(t, s, "after the corruption", 2)
+	checkCorrupt(t, "suspect replica 2", s.SuspectReplicas()[2], reason)
+
+	var healthy []storage.ReplicaID
+	for _, state := range mustReplicas(t, s) {
+		healthy = append(healthy, state.Replica)
 	}
-	if states, _ := s.Replicas(); len(states) != 2 || states[0].Replica != 1 || states[1].Replica != 3 {
-		t.Fatalf("Replicas = %+v, want 1 and 3", states)
+	if want := []storage.ReplicaID{1, 3}; !slices.Equal(healthy, want) {
+		t.Fatalf("Replicas = %v, want %v", healthy, want)
 	}
 	if _, err := s.Entries(2, 11, 12, 1); !errors.Is(err, storage.ErrCorrupt) {
-		t.Fatalf("Entries of a suspect replica: got error %v", err)
+		t.Fatalf("Entries of a suspect replica: got error %v, want ErrCorrupt", err)
 	}
-	for range 2 { // the status survives reopening
+
+	// The status survives reopening.
+	for range 2 {
 		mustClose(t, s)
 		s = mustOpen(t, dir)
-		if s.SuspectReplicas()[2] == nil {
-			t.Fatal("replica 2 is no longer suspect")
-		}
+		checkSuspect(t, s, "after reopening", 2)
 	}
-	if err := s.Write([]storage.Append{{State: storage.State{RaftGroup: 7, Replica: 2}, Remove: true}}); err != nil {
-		t.Fatal(err)
-	}
+
+	// Removing the replica deletes its packs and clears the status.
+	mustWrite(t, s, storage.Append{State: storage.State{RaftGroup: 7, Replica: 2}, Remove: true})
 	reclaimAll(t, s)
 	if n := countPacks(t, s, 2); n != 0 {
-		t.Fatalf("removed replica has %d entries, want 0", n)
+		t.Fatalf("removed replica has %d packs, want 0", n)
 	}
 	mustClose(t, s)
 	s = mustOpen(t, dir)
-	if len(s.SuspectReplicas()) != 0 {
-		t.Fatalf("got suspect replicas %v after removal, want none", s.SuspectReplicas())
-	}
+	checkNoSuspect(t, s, "after the removal")
 	mustClose(t, s)
 }
 
@@ -228,31 +240,36 @@ func TestResurrectedKeysAreDeletedAgain(t *testing.T) {
 		Last:      storage.Position{Index: 40, Term: 5},
 	}
 	at := storage.Position{Index: 30, Term: 5}
-	if err := s.Write([]storage.Append{
-		{State: state, Checkpoint: &storage.Checkpoint{Position: at, Conf: &raftpb.ConfState{}}},
-	}); err != nil {
-		t.Fatal(err)
-	}
+
+	mustWrite(t, s, storage.Append{
+		State: state, Checkpoint: &storage.Checkpoint{Position: at, Conf: &raftpb.ConfState{}},
+	})
 	mustClose(t, s)
+
 	// Write the record last, so that the keys have older versions.
 	updateRawDB(t, dir, func(txn *badger.Txn) error {
 		return errors.Join(putRawPack(txn, 15, 16), putRawPack(txn, 45, 46), // trimmed and truncated
 			putRawPack(txn, 21, 23), putRawPack(txn, 33, 36)) // merged
 	})
 	updateRawDB(t, dir, func(txn *badger.Txn) error { return txn.Set(replicaKey('H', 2), encodeRecord(s.records[2])) })
+
 	s = mustOpen(t, dir)
 	defer mustClose(t, s)
-	if suspect := s.SuspectReplicas(); len(suspect) != 0 {
-		t.Fatalf("suspect: %v", suspect)
-	}
+	checkNoSuspect(t, s, "with resurrected keys")
+
 	reclaimAll(t, s)
 	if n := countPacks(t, s, 2); n != 4 {
-		t.Fatalf("%d keys are left, want those of entries 21 to 40", n)
+		t.Fatalf("%d packs are left, want the 4 that contain entries 21 to 40", n)
 	}
+
+	// The remaining packs overlap, but a read returns each entry once.
 	for lo := uint64(21); lo < 41; lo++ {
-		entries, err := s.Entries(2, lo, 41, 1<<30)
-		if err != nil || len(entries) != int(41-lo) || entries[len(entries)-1].GetIndex() != 40 {
-			t.Errorf("read overlapping packs from %d: got %d entries, %v", lo, len(entries), err)
+		entries := mustRead(t, s, 2, lo, 41, 1<<30)
+		if want := int(41 - lo); len(entries) != want {
+			t.Fatalf("read from %d: got %d entries, want %d", lo, len(entries), want)
+		}
+		if last := entries[len(entries)-1].GetIndex(); last != 40 {
+			t.Errorf("read from %d: the last entry has index %d, want 40", lo, last)
 		}
 	}
 }
@@ -260,8 +277,11 @@ func TestResurrectedKeysAreDeletedAgain(t *testing.T) {
 func valueLogFile(t *testing.T, dir string) string {
 	t.Helper()
 	logs, err := filepath.Glob(filepath.Join(dir, "*.vlog"))
-	if err != nil || len(logs) == 0 {
-		t.Fatalf("%v, %v", logs, err)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if len(logs) == 0 {
+		t.Fatalf("%s has no value log file", dir)
 	}
 	return logs[0]
 }
@@ -277,22 +297,19 @@ func TestMissingValueLog(t *testing.T) {
 	for range 5 {
 		a := crashAppend(&state.State)
 		a.Checkpoint = nil
-		if err := s.Write([]storage.Append{a}); err != nil {
-			t.Fatal(err)
-		}
+		mustWrite(t, s, a)
 	}
 	mustClose(t, s)
+
 	rotateValueLog(t, dir)
 	if err := os.Remove(valueLogFile(t, dir)); err != nil {
 		t.Fatal(err)
 	}
+
 	s = mustOpen(t, dir)
 	defer mustClose(t, s)
 	for r := storage.ReplicaID(1); r <= 3; r++ {
-		if err := s.SuspectReplicas()[r]; !errors.Is(err, storage.ErrCorrupt) ||
-			!strings.Contains(err.Error(), "is missing") {
-			t.Errorf("replica %d: %v, want suspect", r, err)
-		}
+		checkCorrupt(t, fmt.Sprint("suspect replica ", r), s.SuspectReplicas()[r], "is missing")
 	}
 }
 
@@ -330,11 +347,15 @@ func TestFlippedByte(t *testing.T) {
 	dir := populatedDir(t)
 	rotateValueLog(t, dir)
 	corruptEntries(t, valueLogFile(t, dir), crashEntry(2, 50), crashEntry(1, 20))
+
 	s := mustOpen(t, dir)
 	defer mustClose(t, s)
-	if suspect := s.SuspectReplicas(); len(suspect) != 1 || !errors.Is(suspect[2], storage.ErrCorrupt) {
-		t.Fatalf("suspect: %v, want replica 2", suspect)
-	}
+
+	// Open reads the log tails, so it finds only the corruption of the newest entry.
+	checkSuspect(t, s, "after Open", 2)
+	checkCorrupt(t, "suspect replica 2", s.SuspectReplicas()[2], "")
+
+	// The corruption of the old entry is found when it is read.
 	if _, err := s.Entries(1, 19, 20, 1); err != nil {
 		t.Errorf("read intact entry next to the corrupt entry: %v", err)
 	}
@@ -346,6 +367,7 @@ func TestFlippedByte(t *testing.T) {
 func TestFlippedByteInNewestFileAfterCleanClose(t *testing.T) {
 	dir := populatedDir(t)
 	corruptEntries(t, valueLogFile(t, dir), crashEntry(2, 11))
+
 	for range 2 {
 		s := mustOpen(t, dir)
 		for r, want := range map[storage.ReplicaID]error{1: nil, 2: storage.ErrCorrupt, 3: nil} {
@@ -357,11 +379,13 @@ func TestFlippedByteInNewestFileAfterCleanClose(t *testing.T) {
 	}
 }
 
+// The store reads value pointers from Badger's private fields, which an upgrade could change.
 func TestPointerFields(t *testing.T) {
 	dir := populatedDir(t)
 	s := mustOpen(t, dir)
 	defer mustClose(t, s)
 	logs := files.ValueLogs(dir)
+
 	err := s.view(s.version, func(txn *badger.Txn) error {
 		small, err := txn.Get(replicaKey('H', 1))
 		if err != nil {
@@ -370,13 +394,20 @@ func TestPointerFields(t *testing.T) {
 		if p, ok := compat.ValuePointerOf(small); ok {
 			t.Errorf("small value has value log pointer %+v, want inline", p)
 		}
+
 		large, err := txn.Get(packOf(1, 11, 21).key())
 		if err != nil {
 			return err
 		}
 		p, ok := compat.ValuePointerOf(large)
-		if !ok || checkPointer(p, logs) != nil || int64(p.Length) != large.EstimatedSize() {
-			t.Errorf("%d-byte value has invalid pointer %+v (found: %v); files: %v", large.EstimatedSize(), p, ok, logs)
+		if !ok {
+			t.Fatalf("%d-byte value is inline, want a value log pointer", large.EstimatedSize())
+		}
+		if err := checkPointer(p, logs); err != nil {
+			t.Errorf("pointer %+v is invalid for files %v: %v", p, logs, err)
+		}
+		if got, want := int64(p.Length), large.EstimatedSize(); got != want {
+			t.Errorf("pointer has length %d, want %d", got, want)
 		}
 		return nil
 	})
@@ -391,6 +422,8 @@ func TestLostHistory(t *testing.T) {
 	dir := populatedDir(t)
 	older := t.TempDir()
 	copyFiles(t, dir, older)
+
+	// Give the older copy the floor of a write that it lacks.
 	s := mustOpen(t, dir)
 	state, _, err := s.activeRecord(3)
 	if err != nil {
@@ -398,25 +431,22 @@ func TestLostHistory(t *testing.T) {
 	}
 	a := crashAppend(&state.State)
 	a.Checkpoint = nil
-	if err := s.Write([]storage.Append{a}); err != nil {
-		t.Fatal(err)
-	}
+	mustWrite(t, s, a)
 	mustClose(t, s)
 	copyFile(t, filepath.Join(dir, floorName), filepath.Join(older, floorName))
+
 	for round := range 3 {
 		s = mustOpen(t, older)
-		if suspect := s.SuspectReplicas(); len(suspect) != 3 || !errors.Is(suspect[1], storage.ErrCorrupt) {
-			t.Fatalf("round %d: suspect %v, want all three", round, suspect)
-		}
+		checkSuspect(t, s, fmt.Sprint("round ", round), 1, 2, 3)
+		checkCorrupt(t, "suspect replica 1", s.SuspectReplicas()[1], "")
+
 		p := storage.Position{Index: 10, Term: 5}
 		fresh := storage.Append{
 			State: storage.State{RaftGroup: 8, Replica: 10 + storage.ReplicaID(round), Start: p, Last: p},
 		}
-		if err := s.Write([]storage.Append{fresh}); err != nil {
-			t.Fatal(err)
-		}
-		if states, _ := s.Replicas(); len(states) != round+1 {
-			t.Fatalf("round %d: Replicas = %+v, want only new replicas", round, states)
+		mustWrite(t, s, fresh)
+		if states := mustReplicas(t, s); len(states) != round+1 {
+			t.Fatalf("round %d: Replicas = %+v, want only the %d new replicas", round, states, round+1)
 		}
 		mustClose(t, s)
 	}
@@ -430,6 +460,8 @@ func TestFailedLoadRetainsEvidenceOfLostWrites(t *testing.T) {
 	if err := s.floor.advance(acknowledged); err != nil {
 		t.Fatal(err)
 	}
+
+	// A symlink loop makes the load fail.
 	unreadable := filepath.Join(dir, "999999.vlog")
 	if err := os.Symlink(unreadable, unreadable); err != nil {
 		t.Fatal(err)
@@ -440,12 +472,11 @@ func TestFailedLoadRetainsEvidenceOfLostWrites(t *testing.T) {
 	if err := os.Remove(unreadable); err != nil {
 		t.Fatal(err)
 	}
+
 	mustClose(t, s)
 	s = mustOpen(t, dir)
 	defer mustClose(t, s)
-	if suspect := s.SuspectReplicas(); len(suspect) != 3 {
-		t.Fatalf("suspect: %v, want all three", suspect)
-	}
+	checkSuspect(t, s, "after the failed load", 1, 2, 3)
 }
 
 func TestFloorMissing(t *testing.T) {
@@ -453,11 +484,10 @@ func TestFloorMissing(t *testing.T) {
 	if err := os.Remove(filepath.Join(dir, floorName)); err != nil {
 		t.Fatal(err)
 	}
+
 	s := mustOpen(t, dir)
 	defer mustClose(t, s)
-	if suspect := s.SuspectReplicas(); len(suspect) != 3 {
-		t.Fatalf("suspect: %v, want all three", suspect)
-	}
+	checkSuspect(t, s, "without a floor", 1, 2, 3)
 }
 
 // TestFlippedByteInTree corrupts the memtable log of a killed process. Badger silently drops the
@@ -465,6 +495,7 @@ func TestFloorMissing(t *testing.T) {
 func TestFlippedByteInTree(t *testing.T) {
 	dir := t.TempDir()
 	acked := runAndKillWriter(t, dir, 100*time.Millisecond)
+
 	file := files.Newest(dir, "*.mem")
 	content, err := os.ReadFile(file)
 	if err != nil {
@@ -479,10 +510,11 @@ func TestFlippedByteInTree(t *testing.T) {
 	if err := os.WriteFile(file, content, 0o600); err != nil {
 		t.Fatal(err)
 	}
+
 	s := mustOpen(t, dir)
 	defer mustClose(t, s)
 	if suspect := s.SuspectReplicas(); len(suspect) != crashReplicas {
-		t.Fatalf("suspect: %v, want all", suspect)
+		t.Fatalf("got suspect replicas %v, want all %d", suspect, crashReplicas)
 	}
 }
 

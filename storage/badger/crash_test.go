@@ -2,6 +2,7 @@ package badger
 
 import (
 	"bufio"
+	"bytes"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -51,7 +52,8 @@ func crashEntry(r storage.ReplicaID, index uint64) *raftpb.Entry {
 // writeUntilKilled appends to all replicas in a loop and prints the last acknowledged index after
 // each write.
 func writeUntilKilled(dir string) {
-	reclaim, mergeDelay := os.Getenv(crashReclaimEnv) != "", defaultMergeDelay
+	reclaim := os.Getenv(crashReclaimEnv) != ""
+	mergeDelay := defaultMergeDelay
 	if reclaim {
 		mergeDelay = time.Millisecond
 	}
@@ -67,6 +69,7 @@ func writeUntilKilled(dir string) {
 		fmt.Println("open:", err)
 		os.Exit(1)
 	}
+
 	states := crashStates(s)
 	for {
 		index := states[0].Last.Index
@@ -75,9 +78,11 @@ func writeUntilKilled(dir string) {
 			os.Exit(1)
 		}
 		fmt.Println(index + crashEntriesPerWrite)
+
 		if reclaim && index%4 == 0 {
 			compat.SealValueLog(s.db)
-			if err := s.freeValueLog(context.Background(), time.Now().Add(time.Duration(index)*time.Minute)); err != nil {
+			later := time.Now().Add(time.Duration(index) * time.Minute)
+			if err := s.freeValueLog(context.Background(), later); err != nil {
 				fmt.Println("free:", err)
 				os.Exit(1)
 			}
@@ -166,8 +171,8 @@ func mergeableAppends(states []storage.State) []storage.Append {
 }
 
 const (
-	// sparseFiles is the number of value log files that relocateUntilKilled relocates. It exceeds the
-	// number of sparse files that the store tolerates.
+	// sparseFiles is the number of value log files that relocateUntilKilled relocates. It exceeds
+	// the number of sparse files that the store tolerates.
 	sparseFiles = 12
 	// relocationMarker is a file name. The child tries to open it to announce the commit of a
 	// relocation to the parent, which intercepts its system calls.
@@ -251,6 +256,7 @@ func crashAppend(state *storage.State) storage.Append {
 		state.Last.Index++
 		a.Entries = append(a.Entries, crashEntry(state.Replica, state.Last.Index))
 	}
+
 	if state.Last.Index > 400 { // also trim, to exercise key deletion
 		state.Start = storage.Position{Index: state.Last.Index - 300, Term: 5}
 	}
@@ -267,20 +273,22 @@ func TestKill(t *testing.T) {
 	dir := t.TempDir()
 	acked := uint64(10)
 	random := rand.New(rand.NewPCG(longtest.Seed(t), 0))
+
 	for round := range 4 {
 		if round == 2 {
 			t.Setenv(crashReclaimEnv, "1")
 		}
-		acked = max(acked, runAndKillWriter(t, dir, time.Duration(100+random.IntN(300))*time.Millisecond))
+		delay := time.Duration(100+random.IntN(300)) * time.Millisecond
+		acked = max(acked, runAndKillWriter(t, dir, delay))
+
 		s, err := Open(testOptions(t, dir))
 		if err != nil {
 			t.Fatalf("round %d: open: %v", round, err)
 		}
 		checkAcked(t, s, acked)
-		if err := s.Close(); err != nil {
-			t.Fatal(err)
-		}
+		mustClose(t, s)
 	}
+
 	if acked == 10 {
 		t.Fatal("nothing was acknowledged in any round")
 	}
@@ -320,9 +328,11 @@ func newWriterChild(t *testing.T, dir string) (*exec.Cmd, io.Reader) {
 // calls onMinWrites after minAckedWrites.
 func readAcks(t *testing.T, child *exec.Cmd, out io.Reader, onMinWrites func()) (acked uint64) {
 	t.Helper()
+
 	groups := 0
 	for lines := bufio.NewScanner(out); lines.Scan(); {
-		if groups++; groups == minAckedWrites {
+		groups++
+		if groups == minAckedWrites {
 			onMinWrites()
 		}
 		n, err := strconv.ParseUint(strings.TrimSpace(lines.Text()), 10, 64)
@@ -332,34 +342,34 @@ func readAcks(t *testing.T, child *exec.Cmd, out io.Reader, onMinWrites func()) 
 		}
 		acked = n
 	}
+
 	child.Wait() // it was killed
 	if groups < minAckedWrites {
-		t.Fatalf("child exited early after %d writes", groups)
+		t.Fatalf("child exited after %d writes, want at least %d", groups, minAckedWrites)
 	}
 	return acked
 }
 
+// checkAcked checks that all of the child's replicas are intact, and contain the index acked.
 func checkAcked(t *testing.T, s *Store, acked uint64) {
 	t.Helper()
-	if bad := s.SuspectReplicas(); len(bad) > 0 {
-		t.Fatalf("got suspect replicas %v after kill, want none", bad)
+	checkNoSuspect(t, s, "after the kill")
+	states := mustReplicas(t, s)
+	if len(states) != crashReplicas {
+		t.Fatalf("got %d replicas, want %d", len(states), crashReplicas)
 	}
-	states, err := s.Replicas()
-	if err != nil || len(states) != crashReplicas {
-		t.Fatalf("%d replicas, %v", len(states), err)
-	}
+
 	for _, state := range states {
-		if state.Last.Index < acked || state.Last.Index != states[0].Last.Index {
-			t.Fatalf("replica %d ends at %d, want at least %d and equal to the first replica's %d",
-				state.Replica, state.Last.Index, acked, states[0].Last.Index)
+		if state.Last.Index < acked {
+			t.Fatalf("replica %d ends at %d, want at least the acknowledged %d", state.Replica, state.Last.Index, acked)
 		}
-		got, err := s.Entries(state.Replica, state.Start.Index+1, state.Last.Index+1, 1<<62)
-		if err != nil {
-			t.Fatal(err)
+		if want := states[0].Last.Index; state.Last.Index != want {
+			t.Fatalf("replica %d ends at %d, want %d like the first replica", state.Replica, state.Last.Index, want)
 		}
-		for _, e := range got {
-			if string(e.Data) != string(crashEntry(state.Replica, e.GetIndex()).Data) {
-				t.Fatalf("entry %d of replica %d has unexpected data", e.GetIndex(), state.Replica)
+
+		for _, e := range mustRead(t, s, state.Replica, state.Start.Index+1, state.Last.Index+1, 1<<62) {
+			if want := crashEntry(state.Replica, e.GetIndex()).Data; !bytes.Equal(e.Data, want) {
+				t.Fatalf("entry %d of replica %d %s", e.GetIndex(), state.Replica, describeDifference(e.Data, want))
 			}
 		}
 	}

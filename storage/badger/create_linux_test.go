@@ -22,15 +22,19 @@ func TestOpenSyncsAncestorsOfNewStore(t *testing.T) {
 func TestOpenCreatesNoStoreBesideUnfinishedSalvage(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "store")
 	mustClose(t, mustOpen(t, dir+PartialSuffix))
+
 	s, err := Open(testOptions(t, dir))
 	if err == nil {
 		mustClose(t, s)
+		t.Fatal("Open succeeded next to an unfinished salvage, want an error")
 	}
-	if _, statErr := os.Stat(dir); err == nil || statErr == nil {
-		t.Fatalf("got %v and %v, want an error and no directory", err, statErr)
+	if _, err := os.Stat(dir); err == nil {
+		t.Fatalf("the failed Open created %s", dir)
 	}
+
+	// An existing store is unaffected.
 	if err := errors.Join(os.Rename(dir+PartialSuffix, dir), os.Mkdir(dir+PartialSuffix, 0o750)); err != nil {
 		t.Fatal(err)
 	}
-	mustClose(t, mustOpen(t, dir)) // An existing store is unaffected.
+	mustClose(t, mustOpen(t, dir))
 }

@@ -20,19 +20,24 @@ func TestDiskSpaceZeroWhileDescriptorsLow(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer func() { _ = syscall.Setrlimit(syscall.RLIMIT_NOFILE, &before) }()
-	s, err := Open(o)
-	if err != nil {
-		t.Fatal(err)
-	}
+
+	s := mustOpenWith(t, o)
 	defer mustClose(t, s)
-	if r := s.DiskSpace(); r.Free == 0 || r.Total == 0 {
-		t.Fatalf("DiskSpace = %+v, want free space", r)
+	initial := s.DiskSpace()
+	if initial.Free == 0 {
+		t.Fatalf("DiskSpace = %+v, want free space", initial)
 	}
+	if initial.Total == 0 {
+		t.Fatalf("DiskSpace = %+v, want a nonzero total", initial)
+	}
+
 	// The reserve is at most a quarter of the limit, so the limit must not depend on the number of
 	// descriptors that other tests left open.
 	highest := 0
 	for highest < 256 {
-		if highest, err = unix.Dup(0); err != nil {
+		var err error
+		highest, err = unix.Dup(0)
+		if err != nil {
 			t.Fatal(err)
 		}
 		d := highest
@@ -43,14 +48,21 @@ func TestDiskSpaceZeroWhileDescriptorsLow(t *testing.T) {
 	if err := syscall.Setrlimit(syscall.RLIMIT_NOFILE, &scarce); err != nil {
 		t.Fatal(err)
 	}
+
+	// The store reports a full disk on every call, but logs the cause only once.
 	for range 2 {
-		if r := s.DiskSpace(); r.Free != 0 || r.Total == 0 {
-			t.Errorf("DiskSpace with five descriptors left = %+v, want Free 0", r)
+		space := s.DiskSpace()
+		if space.Free != 0 {
+			t.Errorf("DiskSpace with five descriptors left = %+v, want Free 0", space)
+		}
+		if space.Total == 0 {
+			t.Errorf("DiskSpace with five descriptors left = %+v, want a nonzero total", space)
 		}
 	}
 	if n := strings.Count(log.String(), "file descriptors nearly exhausted"); n != 1 {
 		t.Errorf("error logged %d times, want 1: %s", n, &log)
 	}
+
 	if err := syscall.Setrlimit(syscall.RLIMIT_NOFILE, &before); err != nil {
 		t.Fatal(err)
 	}

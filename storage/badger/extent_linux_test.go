@@ -7,7 +7,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"testing"
 
 	"github.com/dgraph-io/badger/v4"
@@ -63,6 +62,7 @@ func checkNoLeaks(t *testing.T, s *Store) (err error) {
 	for more := true; more && err == nil; {
 		more, err = s.Reclaim()
 	}
+
 	var indexed int64
 	var want sizeTracker
 	for _, x := range indexedPacks(t, s, 0) {
@@ -72,11 +72,16 @@ func checkNoLeaks(t *testing.T, s *Store) (err error) {
 			err = errors.Join(err, fmt.Errorf("obsolete pack %+v is indexed", x))
 		}
 	}
+
 	if retained := s.extents.dir.Usage().Live; retained != indexed {
 		err = errors.Join(err, fmt.Errorf("%d bytes are retained, but %d are indexed", retained, indexed))
 	}
-	if u := s.Usage(); u.InBadger != want.inBadger || u.InExtents != want.inExtents {
-		err = errors.Join(err, fmt.Errorf("got usage %+v, want %+v", u, want))
+	usage := s.Usage()
+	if usage.InBadger != want.inBadger {
+		err = errors.Join(err, fmt.Errorf("got InBadger %d, want %d", usage.InBadger, want.inBadger))
+	}
+	if usage.InExtents != want.inExtents {
+		err = errors.Join(err, fmt.Errorf("got InExtents %d, want %d", usage.InExtents, want.inExtents))
 	}
 	return err
 }
@@ -104,7 +109,10 @@ func TestContractWithExtents(t *testing.T) {
 func TestContractWhileSwitchingModes(t *testing.T) {
 	longtest.Require(t)
 	opens := 0
-	runAuditedContract(t, 20, func() bool { opens++; return opens%2 == 1 })
+	runAuditedContract(t, 20, func() bool {
+		opens++
+		return opens%2 == 1
+	})
 }
 
 func runAuditedContract(t *testing.T, modelCases int, useExtents func() bool) {
@@ -124,23 +132,29 @@ func readLog(t *testing.T, s *Store, r storage.ReplicaID, maxBytes uint64) (all 
 	t.Helper()
 	state := s.ReplicaStatus(r).State
 	for next := state.Start.Index + 1; next <= state.Last.Index; {
-		entries, err := s.Entries(r, next, state.Last.Index+1, maxBytes)
-		if err != nil {
-			t.Fatal(err)
-		}
-		all, next = append(all, entries...), next+uint64(len(entries))
+		entries := mustRead(t, s, r, next, state.Last.Index+1, maxBytes)
+		all = append(all, entries...)
+		next += uint64(len(entries))
 	}
 	return all
 }
 
+// checkLog checks that replica r contains exactly want, and that no replica is suspect.
 func checkLog(t *testing.T, s *Store, r storage.ReplicaID, want []*raftpb.Entry) {
 	t.Helper()
 	got := readLog(t, s, r, 100_000)
-	if len(s.SuspectReplicas()) > 0 || !slices.EqualFunc(got, want, func(a, b *raftpb.Entry) bool {
-		return a.GetIndex() == b.GetIndex() && bytes.Equal(a.Data, b.Data)
-	}) {
-		t.Fatalf("replica %d: %d entries differ from the %d written; suspect: %v",
-			r, len(got), len(want), s.SuspectReplicas())
+	checkNoSuspect(t, s, "after reading the log")
+
+	if len(got) != len(want) {
+		t.Fatalf("replica %d has %d entries, want %d", r, len(got), len(want))
+	}
+	for i, e := range got {
+		if e.GetIndex() != want[i].GetIndex() {
+			t.Fatalf("replica %d: got index %d at position %d, want %d", r, e.GetIndex(), i, want[i].GetIndex())
+		}
+		if !bytes.Equal(e.Data, want[i].Data) {
+			t.Fatalf("entry %d of replica %d %s", e.GetIndex(), r, describeDifference(e.Data, want[i].Data))
+		}
 	}
 }
 
@@ -156,14 +170,26 @@ func writeDistinct(t *testing.T, s *Store, l *logGenerator, n, size int) []*raft
 func TestOnlyBulkAppendsUseExtents(t *testing.T) {
 	s := openWithExtents(t, t.TempDir())
 	defer mustClose(t, s)
-	for i, c := range []struct{ entries, size, buffered, extents int }{
-		{1, BulkBytes - 1, 0, 0}, {4, BulkBytes / 4, 0, 1}, {40, BulkBytes / 4, 1, 0}, {1, BulkBytes, 1, 1},
+
+	for i, c := range []struct {
+		name                    string
+		entries, size, buffered int
+		wantExtents             int
+	}{
+		{name: "below the threshold", entries: 1, size: BulkBytes - 1, wantExtents: 0},
+		{name: "small entries that reach the threshold", entries: 4, size: BulkBytes / 4, wantExtents: 1},
+		{name: "buffered small entries", entries: 40, size: BulkBytes / 4, buffered: 1, wantExtents: 0},
+		{name: "buffered bulk entry", entries: 1, size: BulkBytes, buffered: 1, wantExtents: 1},
 	} {
-		a := newLogGenerator(storage.ReplicaID(i+1), 1<<40, c.size).nextAppend(c.entries)
+		a := newLogGenerator(storage.ReplicaID(i+1), retainAll, c.size).nextAppend(c.entries)
 		err := s.Commit(Transaction{Version: s.version + 1, Appends: []storage.Append{a}, Buffered: c.buffered})
+		if err != nil {
+			t.Fatalf("%s: Commit: %v", c.name, err)
+		}
 		reclaimAll(t, s)
-		if got := len(indexedExtents(t, s, a.State.Replica)); err != nil || got != c.extents {
-			t.Errorf("%+v: got %d extents, %v", c, got, err)
+
+		if got := len(indexedExtents(t, s, a.State.Replica)); got != c.wantExtents {
+			t.Errorf("%s: got %d extents, want %d", c.name, got, c.wantExtents)
 		}
 	}
 }
@@ -171,14 +197,18 @@ func TestOnlyBulkAppendsUseExtents(t *testing.T) {
 // The move is repeatedly interrupted.
 func TestDisablingExtentsMovesEntriesToBadger(t *testing.T) {
 	dir := t.TempDir()
-	s, l := openWithExtents(t, dir), newLogGenerator(1, 1<<40, 0)
+	s := openWithExtents(t, dir)
+	l := newLogGenerator(1, retainAll, 0)
 	var want []*raftpb.Entry
 	for i := range 10 {
 		want = append(want, writeDistinct(t, s, l, 500, []int{100, 8000}[i%2])...)
 	}
+
+	// Without extents, each write starts a job that moves some of them.
 	for range 2 {
 		mustClose(t, s)
-		if s = mustOpen(t, dir); s.Usage().InExtents == 0 {
+		s = mustOpen(t, dir)
+		if s.Usage().InExtents == 0 {
 			t.Fatal("test setup: no extents remain")
 		}
 		for range 2 {
@@ -187,44 +217,59 @@ func TestDisablingExtentsMovesEntriesToBadger(t *testing.T) {
 			<-s.maintenance.job.done
 		}
 	}
+
 	defer mustClose(t, s)
-	if err := checkNoLeaks(t, s); err != nil || s.Usage().InExtents != 0 {
-		t.Errorf("got usage %+v and error %v, want no extents", s.Usage(), err)
+	if err := checkNoLeaks(t, s); err != nil {
+		t.Errorf("after the move: %v", err)
+	}
+	if got := s.Usage().InExtents; got != 0 {
+		t.Errorf("InExtents = %d after the move, want 0", got)
 	}
 	checkLog(t, s, 1, want)
 }
 
 func TestMergeDoesNotRestoreReplacedEntries(t *testing.T) {
-	s, l := openWithExtents(t, t.TempDir()), newLogGenerator(1, 1<<40, 0)
+	s := openWithExtents(t, t.TempDir())
+	l := newLogGenerator(1, retainAll, 0)
 	defer mustClose(t, s)
 	var want []*raftpb.Entry
 	for range mergePacks {
 		want = append(want, writeDistinct(t, s, l, 1, 10)...)
 	}
+
+	// Replace the last entries after the job has read them, but before it commits.
 	<-s.maintenance.job.done
 	l.state.Last.Index -= 5
 	want = append(want[:mergePacks-5], writeDistinct(t, s, l, 5, 10)...)
 	checkLog(t, s, 1, want)
-	if err := checkNoLeaks(t, s); err != nil || countPacks(t, s, 1) != 2 {
-		t.Errorf("got %d packs and error %v, want 2", countPacks(t, s, 1), err)
+
+	if err := checkNoLeaks(t, s); err != nil {
+		t.Errorf("after the merge: %v", err)
+	}
+	if got := countPacks(t, s, 1); got != 2 {
+		t.Errorf("got %d packs, want 2", got)
 	}
 	checkLog(t, s, 1, want)
 }
 
 func TestReadLimitAcrossBadgerAndExtents(t *testing.T) {
-	s, l := openWithExtents(t, t.TempDir()), newLogGenerator(1, 1<<40, 0)
+	s := openWithExtents(t, t.TempDir())
+	l := newLogGenerator(1, retainAll, 0)
 	defer mustClose(t, s)
 	var want []*raftpb.Entry
 	for i := range 10 {
 		want = append(want, writeDistinct(t, s, l, 2, []int{2000, 40_000}[i%2])...)
 	}
+
+	// Read with a limit at, and one byte below, the size of n entries. A read is never empty.
 	for lo := range 4 {
 		var size uint64
 		for n := 1; n < 10; n++ {
 			size += uint64(len(want[lo+n-1].Data))
 			for limit, count := range map[uint64]int{size: n, size - 1: max(n-1, 1)} {
-				if got, err := s.Entries(1, 11+uint64(lo), l.state.Last.Index, limit); len(got) != count {
-					t.Fatalf("read %d bytes at %d: got %d entries, %v, want %d", limit, lo, len(got), err, count)
+				got := mustRead(t, s, 1, 11+uint64(lo), l.state.Last.Index, limit)
+				if len(got) != count {
+					t.Fatalf("read %d bytes at %d: got %d entries, want %d", limit, 11+lo, len(got), count)
 				}
 			}
 		}
@@ -235,13 +280,15 @@ func TestReadLimitAcrossBadgerAndExtents(t *testing.T) {
 // Each truncation adds a span, until the replica record moves to the value log.
 func TestLayoutSurvivesManyTruncations(t *testing.T) {
 	dir := t.TempDir()
-	s, l := openWithExtents(t, dir), newLogGenerator(1, 1<<40, 0)
+	s := openWithExtents(t, dir)
+	l := newLogGenerator(1, retainAll, 0)
 	var want []*raftpb.Entry
 	for range 50 {
 		want = append(want, writeDistinct(t, s, l, 2, BulkBytes/2)[0])
 		l.state.Last.Index--
 	}
 	want = append(want, writeDistinct(t, s, l, 1, 10)...)
+
 	mustClose(t, s)
 	s = openWithExtents(t, dir)
 	defer mustClose(t, s)
@@ -257,7 +304,7 @@ func dirWithExtents(t *testing.T) (string, []packRef) {
 	s := openWithExtents(t, t.TempDir())
 	defer mustClose(t, s)
 	for r := range storage.ReplicaID(3) {
-		l := newLogGenerator(r+1, 1<<40, 0)
+		l := newLogGenerator(r+1, retainAll, 0)
 		for range 3 {
 			writeDistinct(t, s, l, 10, 8000)
 		}
@@ -280,6 +327,8 @@ func TestExtentLossMakesOnlyAffectedReplicaSuspect(t *testing.T) {
 		updateRawDB(t, dir, func(txn *badger.Txn) error { return txn.Delete(key) })
 		return nil
 	}
+
+	// Each key is the expected reason.
 	for reason, corrupt := range map[string]func(*testing.T, string, []packRef) error{
 		".ext is missing": func(_ *testing.T, dir string, x []packRef) error {
 			return os.Remove(extentPath(dir, x[0]))
@@ -320,28 +369,40 @@ func TestExtentBitFlipIsReportedOnRead(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer mustClose(t, s)
+
 	for offset := 0; offset < refs[0].headerBytes()+3; offset += 3 {
-		flipErr := flipExtentBit(dir, refs[0], offset)
-		_, err := s.Entries(2, 11, 41, 1<<20)
-		if !errors.Is(err, storage.ErrCorrupt) || !strings.Contains(err.Error(), "entry 11 of replica 2") {
-			t.Errorf("flip at byte %d: got error %v", offset, err)
+		if err := flipExtentBit(dir, refs[0], offset); err != nil {
+			t.Fatal(err)
 		}
-		_, err = s.Entries(2, 21, 41, 1<<20)
-		if err := errors.Join(flipErr, err, flipExtentBit(dir, refs[0], offset)); err != nil {
+
+		_, err := s.Entries(2, 11, 41, 1<<20)
+		checkCorrupt(t, fmt.Sprint("read after a flip at byte ", offset), err, "entry 11 of replica 2")
+		if _, err := s.Entries(2, 21, 41, 1<<20); err != nil {
+			t.Fatalf("read the intact extents after a flip at byte %d: %v", offset, err)
+		}
+
+		// Restore the bit.
+		if err := flipExtentBit(dir, refs[0], offset); err != nil {
 			t.Fatal(err)
 		}
 	}
 }
 
 func TestExtentWriteFailurePreservesLog(t *testing.T) {
-	s, l := openWithExtents(t, t.TempDir()), newLogGenerator(1, 1<<40, 0)
+	s := openWithExtents(t, t.TempDir())
+	l := newLogGenerator(1, retainAll, 0)
 	defer mustClose(t, s)
+
+	// A file in place of the extent directory makes bulk appends fail.
 	if err := os.WriteFile(filepath.Join(s.options.Dir, extentDirName), nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
+
 	want := writeDistinct(t, s, l, 10, 100)
-	if err := s.Write([]storage.Append{l.nextAppend(2000)}); err == nil || errors.Is(err, storage.ErrCorrupt) {
-		t.Errorf("got error %v, want a write failure", err)
+	err := s.Write([]storage.Append{l.nextAppend(2000)})
+
+	if err == nil || errors.Is(err, storage.ErrCorrupt) {
+		t.Errorf("bulk Write = %v, want an error other than ErrCorrupt", err)
 	}
 	checkLog(t, s, 1, want)
 }

@@ -24,31 +24,40 @@ func TestSwallowedSyncError(t *testing.T) {
 	var fatal []error
 	o := testOptions(t, t.TempDir())
 	o.Fatal = func(err error) { fatal = append(fatal, err) }
-	s, err := Open(o)
-	if err != nil {
-		t.Fatal(err)
-	}
+	s := mustOpenWith(t, o)
 	defer s.Close()
 	l := newLogGenerator(1, 100, 2000)
 	mustWrite(t, s, l.nextAppend(1))
+
+	// Neither the same text at a lower level nor an unrelated error is fatal.
 	s.log.Infof("Error while curlf sync: %v\n", "only an information")
 	s.log.Errorf("Unable to read: Key: %v", "k")
 	if len(fatal) != 0 {
 		t.Fatalf("unexpected Fatal calls: %v", fatal)
 	}
+
 	s.log.Errorf("Error while curlf sync: %v\n", errors.New("input/output error"))
-	if len(fatal) != 1 || !strings.Contains(fatal[0].Error(), "input/output error") {
-		t.Fatalf("fatal: %v", fatal)
+	if len(fatal) != 1 {
+		t.Fatalf("got Fatal calls %v, want one", fatal)
 	}
+	if want := "input/output error"; !strings.Contains(fatal[0].Error(), want) {
+		t.Fatalf("Fatal received %q, want it to contain %q", fatal[0], want)
+	}
+
+	// Later operations return the failure.
 	polltest.Until(t, "Badger writers are unblocked", s.db.IsClosed)
-	if _, err := s.Entries(1, 11, 12, 1); !errors.Is(err, fatal[0]) || errors.Is(err, storage.ErrCorrupt) {
-		t.Fatalf("read after write failure = %v, want the write error, not ErrCorrupt", err)
+	_, err := s.Entries(1, 11, 12, 1)
+	if !errors.Is(err, fatal[0]) {
+		t.Fatalf("read after failure = %v, want %v", err, fatal[0])
+	}
+	if errors.Is(err, storage.ErrCorrupt) {
+		t.Fatalf("read after failure = %v, want an error other than ErrCorrupt", err)
 	}
 	if err := s.Write([]storage.Append{l.nextAppend(1)}); !errors.Is(err, fatal[0]) {
 		t.Fatalf("write after failure = %v, want %v", err, fatal[0])
 	}
 	if _, err := s.Reclaim(); err != nil && !errors.Is(err, fatal[0]) {
-		t.Fatalf("Reclaim: %v", err)
+		t.Fatalf("Reclaim after failure = %v, want nil or %v", err, fatal[0])
 	}
 	if err := s.WriteNode(storage.Node{}); !errors.Is(err, fatal[0]) {
 		t.Fatalf("WriteNode = %v, want the write error", err)
@@ -59,24 +68,30 @@ func TestSwallowedSyncError(t *testing.T) {
 func TestWriteFailureDuringOpenIsNotCorruption(t *testing.T) {
 	o := testOptions(t, t.TempDir())
 	o.Fatal = func(error) {}
-	s, err := Open(o)
-	if err != nil {
-		t.Fatal(err)
-	}
+	s := mustOpenWith(t, o)
 	defer s.Close()
 	mustWrite(t, s, newLogGenerator(1, 100, 2000).nextAppend(3))
+
 	s.log.loaded.Store(false) // as during Open
 	s.log.Errorf("Error while curlf sync: %v\n", errors.New("input/output error"))
-	if err := s.load(); err != nil || len(s.SuspectReplicas()) > 0 {
-		t.Errorf("%v, suspect: %v", err, s.SuspectReplicas())
+
+	if err := s.load(); err != nil {
+		t.Errorf("load = %v, want nil", err)
 	}
-	if err := s.loadAll(floorState{}); !errors.Is(err, s.log.err()) || errors.Is(err, storage.ErrCorrupt) {
-		t.Errorf("loadAll = %v, want the write error", err)
+	checkNoSuspect(t, s, "after the write failure")
+
+	err := s.loadAll(floorState{})
+	if want := s.log.err(); !errors.Is(err, want) {
+		t.Errorf("loadAll = %v, want %v", err, want)
+	}
+	if errors.Is(err, storage.ErrCorrupt) {
+		t.Errorf("loadAll = %v, want an error other than ErrCorrupt", err)
 	}
 }
 
 func TestOptionsValidationReportsAllErrors(t *testing.T) {
 	_, err := Open(Options{MemTableBytes: 1 << 20, ValueLogBytes: 1 << 20, ExtentFileBytes: 1 << 20})
+
 	for _, want := range []string{"Dir", "Fatal", "MemTableBytes", "ValueLogBytes", "ExtentFileBytes"} {
 		if err == nil || !strings.Contains(err.Error(), "Options."+want) {
 			t.Errorf("error %v does not mention %s", err, want)
@@ -88,8 +103,15 @@ func TestOptionsValidationReportsAllErrors(t *testing.T) {
 func TestOptionsDefaultSizes(t *testing.T) {
 	var o Options
 	o.setDefaults()
-	if o.MemTableBytes != 8<<20 || o.ValueLogBytes != 64<<20 || o.ExtentFileBytes != 128<<20 {
-		t.Errorf("got %+v, want an 8 MiB memtable, 64 MiB value log files and 128 MiB extent files", o)
+
+	if o.MemTableBytes != 8<<20 {
+		t.Errorf("MemTableBytes = %d, want 8 MiB", o.MemTableBytes)
+	}
+	if o.ValueLogBytes != 64<<20 {
+		t.Errorf("ValueLogBytes = %d, want 64 MiB", o.ValueLogBytes)
+	}
+	if o.ExtentFileBytes != 128<<20 {
+		t.Errorf("ExtentFileBytes = %d, want 128 MiB", o.ExtentFileBytes)
 	}
 }
 
@@ -97,14 +119,22 @@ func TestOptionsDefaultSizes(t *testing.T) {
 func TestManifestWriteFailureIsFatal(t *testing.T) {
 	fatal := 0
 	l := &failStopLogger{log: slog.New(slog.DiscardHandler), fatal: func(error) { fatal++ }}
+
 	l.Warningf("[Compactor: %d] LOG Compact FAILED with error: %+v: %+v", 1, errors.New("a checksum is wrong"), "{}")
-	if fatal > 0 || l.err() != nil {
-		t.Fatal("Fatal was called for a retryable compaction failure")
+	if fatal != 0 {
+		t.Fatalf("Fatal was called %d times for a retryable compaction failure, want 0", fatal)
 	}
+	if err := l.err(); err != nil {
+		t.Fatalf("recorded error after a retryable compaction failure = %v, want nil", err)
+	}
+
 	l.Warningf("[Compactor: %d] LOG Compact FAILED with error: %+v: %+v",
 		1, errors.New("sync /data/store/MANIFEST: input/output error"), "{}")
-	if fatal != 1 || l.err() == nil {
-		t.Fatal("Fatal was not called")
+	if fatal != 1 {
+		t.Fatalf("Fatal was called %d times for a manifest failure, want 1", fatal)
+	}
+	if l.err() == nil {
+		t.Fatal("recorded error = nil, want the failure to write the manifest")
 	}
 }
 
@@ -112,9 +142,14 @@ func TestManifestWriteFailureIsFatal(t *testing.T) {
 func TestMemtableDeleteFailureIsFatal(t *testing.T) {
 	fatal := 0
 	l := &failStopLogger{log: slog.New(slog.DiscardHandler), fatal: func(error) { fatal++ }}
+
 	l.Errorf("while deleting file: %s, err: %v", "/data/store/00002.mem", errors.New("input/output error"))
-	if fatal != 1 || l.err() == nil {
-		t.Fatal("Fatal was not called")
+
+	if fatal != 1 {
+		t.Fatalf("Fatal was called %d times, want 1", fatal)
+	}
+	if l.err() == nil {
+		t.Fatal("recorded error = nil, want the failure to delete the memtable log")
 	}
 }
 
@@ -124,12 +159,11 @@ func TestCloseReturnsAfterFlushFailure(t *testing.T) {
 	o := testOptions(t, dir)
 	failed := make(chan error, 10)
 	o.Fatal = func(err error) { failed <- err }
-	s, err := Open(o)
-	if err != nil {
-		t.Fatal(err)
-	}
-	l := newLogGenerator(1, 1<<40, 100)
+	s := mustOpenWith(t, o)
+	l := newLogGenerator(1, retainAll, 100)
 	mustWrite(t, s, l.nextAppend(100))
+
+	// Without descriptors, the flush in Close cannot create its table.
 	closing := make(chan error, 1)
 	withoutDescriptors(t, func() {
 		go func() { closing <- s.Close() }()
@@ -145,10 +179,13 @@ func TestCloseReturnsAfterFlushFailure(t *testing.T) {
 	if len(failed) == 0 {
 		t.Error("Fatal was not called")
 	}
+
+	// The entries are recovered from the memtable log.
 	s = mustOpen(t, dir)
 	defer mustClose(t, s)
-	if held := s.records[1].State; len(s.SuspectReplicas()) > 0 || held.Last != l.state.Last {
-		t.Errorf("the log ends at %v, want %v; suspect: %v", held.Last, l.state.Last, s.SuspectReplicas())
+	checkNoSuspect(t, s, "after the failed flush")
+	if got := s.records[1].State.Last; got != l.state.Last {
+		t.Errorf("the log ends at %v, want %v", got, l.state.Last)
 	}
 }
 
@@ -163,14 +200,15 @@ func TestFlushFailureUnblocksWriter(t *testing.T) {
 		failed <- err
 		<-resume
 	}
-	s, err := Open(o)
-	if err != nil {
-		t.Fatal(err)
-	}
+	s := mustOpenWith(t, o)
+
+	// A directory in place of the first table makes every flush fail.
 	firstTable := filepath.Join(dir, "000001.sst")
 	if err := os.Mkdir(firstTable, 0o700); err != nil {
 		t.Fatal(err)
 	}
+
+	// Write until the memtables queue up, while Fatal is blocked.
 	ended := make(chan error, 1)
 	failure := func() error {
 		select {
@@ -180,6 +218,7 @@ func TestFlushFailureUnblocksWriter(t *testing.T) {
 			return nil
 		}
 	}
+
 	go func() { // write to Badger directly, because the store rejects new writes
 		for n := uint64(1); ; n++ {
 			txn := s.db.NewTransactionAt(n, true)
@@ -195,6 +234,7 @@ func TestFlushFailureUnblocksWriter(t *testing.T) {
 			}
 		}
 	}()
+
 	<-failed
 	polltest.Until(t, "five memtables are queued", func() bool { return len(memtables(t, dir)) >= 5 })
 
@@ -240,8 +280,10 @@ func TestOpenFailsOnInaccessibleDiscardFile(t *testing.T) {
 	if err := os.Symlink(filepath.Join(dir, "missing", discardName), filepath.Join(dir, discardName)); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := Open(testOptions(t, dir)); err == nil || !strings.Contains(err.Error(), discardName) {
-		t.Fatalf("%v", err)
+
+	_, err := Open(testOptions(t, dir))
+	if err == nil || !strings.Contains(err.Error(), discardName) {
+		t.Errorf("Open = %v, want an error that mentions %s", err, discardName)
 	}
 }
 
@@ -250,8 +292,10 @@ func TestSecondOpen(t *testing.T) {
 	dir := t.TempDir()
 	s := mustOpen(t, dir)
 	defer mustClose(t, s)
-	if _, err := Open(testOptions(t, dir)); err == nil || !strings.Contains(err.Error(), dir) {
-		t.Fatalf("%v", err)
+
+	_, err := Open(testOptions(t, dir))
+	if err == nil || !strings.Contains(err.Error(), dir) {
+		t.Errorf("second Open = %v, want an error that mentions %s", err, dir)
 	}
 }
 
@@ -261,6 +305,7 @@ func TestManyReplicas(t *testing.T) {
 	o := testOptions(t, t.TempDir())
 	o.Logger = slog.New(slog.DiscardHandler)
 	s := mustOpen(t, o.Dir)
+
 	for r := storage.ReplicaID(1); r <= replicas; {
 		var group []storage.Append
 		for ; r <= replicas && len(group) < 300; r++ {
@@ -272,10 +317,12 @@ func TestManyReplicas(t *testing.T) {
 		}
 		mustWrite(t, s, group...)
 	}
+
 	mustClose(t, s)
 	s = mustOpen(t, o.Dir)
 	defer mustClose(t, s)
-	if all, err := s.Replicas(); err != nil || len(all) != replicas || len(s.SuspectReplicas()) != 0 {
-		t.Fatalf("%d replicas, %v, suspect %v", len(all), err, s.SuspectReplicas())
+	if got := len(mustReplicas(t, s)); got != replicas {
+		t.Fatalf("got %d replicas, want %d", got, replicas)
 	}
+	checkNoSuspect(t, s, "after reopening")
 }

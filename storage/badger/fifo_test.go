@@ -25,19 +25,23 @@ func TestFIFOStaysSmall(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer mustClose(t, s)
+
 	const entry, live, total = 256 << 10, 384 << 20, 1536 << 20
 	l := newLogGenerator(1, live/entry, entry)
 	for i := range l.data {
 		l.data[i] = byte(i*i>>3 ^ i)
 	}
-	written0, worst := deviceBytes(t), 0.0
+
+	writtenBefore := deviceBytes(t)
+	worst := 0.0
 	for i := range total / entry / 4 {
 		mustWrite(t, s, l.nextAppend(4))
 		if i%16 == 0 && i*4*entry > 2*live {
 			worst = max(worst, float64(files.SizeOf(dir, "*"))/live)
 		}
 	}
-	amplification := float64(deviceBytes(t)-written0) / total
+
+	amplification := float64(deviceBytes(t)-writtenBefore) / total
 	t.Logf("peak space amplification %.2f, write amplification %.2f", worst, amplification)
 	if worst > 1.8 {
 		t.Errorf("space amplification = %.2f, want at most 1.8", worst)

@@ -2,6 +2,7 @@ package badger
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -23,18 +24,24 @@ func TestFloorSurvivesBitFlip(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for _, at := range []int{0, secondSlot, closedSlot} {
 		for bit := range 8 * slotSize {
 			b := []byte(string(original))
 			b[at+bit/8] ^= 1 << (bit % 8)
-			r, err := readFloor(strings.NewReader(string(b)))
+
+			got, err := readFloor(strings.NewReader(string(b)))
+			if err != nil {
+				t.Fatalf("bit %d of the slot at %d: readFloor: %v", bit, at, err)
+			}
 			closed := at != closedSlot
-			if want := (floorState{known: true, number: 12, slotCorrupt: closed, closed: closed}); err != nil ||
-				r != want {
-				t.Fatalf("bit %d of the slot at %d: %+v, want %+v (%v)", bit, at, r, want, err)
+			if want := (floorState{known: true, number: 12, slotCorrupt: closed, closed: closed}); got != want {
+				t.Fatalf("bit %d of the slot at %d: got %+v, want %+v", bit, at, got, want)
 			}
 		}
 	}
+
+	// Open repairs a corrupt slot.
 	for _, at := range []int64{2, secondSlot + 2} {
 		f, err := os.OpenFile(path, os.O_RDWR, 0)
 		if err != nil {
@@ -44,11 +51,16 @@ func TestFloorSurvivesBitFlip(t *testing.T) {
 		if err := errors.Join(err, f.Close()); err != nil {
 			t.Fatal(err)
 		}
+
 		s := mustOpen(t, dir)
-		if len(s.SuspectReplicas()) > 0 || len(s.Repairs()) != 1 || s.Floor() < 3 {
-			t.Errorf("corrupt slot at %d: suspect %v, repairs %v, floor %d",
-				at, s.SuspectReplicas(), s.Repairs(), s.Floor())
+		checkNoSuspect(t, s, fmt.Sprint("corrupt slot at ", at))
+		if repairs := s.Repairs(); len(repairs) != 1 {
+			t.Errorf("corrupt slot at %d: got repairs %v, want one", at, repairs)
 		}
+		if floor := s.Floor(); floor < 3 {
+			t.Errorf("corrupt slot at %d: Floor = %d, want at least 3", at, floor)
+		}
+
 		mustWrite(t, s, newLogGenerator(storage.ReplicaID(10+at), 8, 100).nextAppend(1))
 		mustClose(t, s)
 	}
@@ -60,9 +72,14 @@ func TestUncleanShutdownDropsCachedPages(t *testing.T) {
 	dir := t.TempDir()
 	runAndKillWriter(t, dir, 0)
 	f, recorded, err := openFloor(dir)
-	if err := errors.Join(err, f.file.Close()); err != nil || recorded.closed {
-		t.Fatalf("floor after kill: got %+v, error %v", recorded, err)
+	if err := errors.Join(err, f.file.Close()); err != nil {
+		t.Fatal(err)
 	}
+	if recorded.closed {
+		t.Fatalf("floor after the kill = %+v, want it not closed", recorded)
+	}
+
+	// Pin a page of the memtable log in the cache.
 	log, err := os.Open(files.Newest(dir, "*.mem"))
 	if err != nil {
 		t.Fatal(err)
@@ -74,9 +91,13 @@ func TestUncleanShutdownDropsCachedPages(t *testing.T) {
 	}
 	defer func() { _ = unix.Munmap(mapped) }()
 	before, err := os.ReadFile(log.Name())
-	if err != nil || mapped[0] != before[0] { // the access faults the page in
+	if err != nil {
 		t.Fatal(err)
 	}
+	if mapped[0] != before[0] { // the access faults the page in
+		t.Fatalf("the mapping starts with %#x, want %#x", mapped[0], before[0])
+	}
+
 	if err := files.DiscardUnsynced(dir, floorName); err != nil {
 		t.Fatal(err)
 	}
@@ -86,30 +107,36 @@ func TestUncleanShutdownDropsCachedPages(t *testing.T) {
 
 		was, _ := log.Stat()
 		is, err := os.Stat(log.Name())
-		if err != nil || os.SameFile(was, is) {
-			t.Errorf("file with pinned pages was not replaced (%v)", err)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if os.SameFile(was, is) {
+			t.Errorf("%s has pinned pages, but was not replaced", log.Name())
 		}
 	})
 
-	if after, err := os.ReadFile(log.Name()); err != nil || string(after) != string(before) {
-		t.Errorf("replacement file has different contents: %v", err)
+	after, err := os.ReadFile(log.Name())
+	if err != nil {
+		t.Fatal(err)
 	}
+	if string(after) != string(before) {
+		t.Errorf("the replacement file %s", describeDifference(after, before))
+	}
+
 	s := mustOpen(t, dir)
 	checkAcked(t, s, 11)
 	mustClose(t, s)
 	_, recorded, _ = openFloor(dir)
 	if !recorded.closed {
-		t.Errorf("unexpected floor after Close: %+v", recorded)
+		t.Errorf("floor after Close = %+v, want it closed", recorded)
 	}
 }
 
 // The floor must be synced periodically even if all writes go to the WAL.
 func TestRaiseFloorSyncsPeriodically(t *testing.T) {
-	s, err := Open(testOptions(t, t.TempDir()))
-	if err != nil {
-		t.Fatal(err)
-	}
+	s := mustOpen(t, t.TempDir())
 	defer s.Close()
+
 	for _, late := range []bool{false, true} {
 		if late {
 			s.floor.synced = s.floor.synced.Add(-floorSyncInterval)
@@ -117,9 +144,10 @@ func TestRaiseFloorSyncsPeriodically(t *testing.T) {
 		if err := s.RaiseFloor(s.DurableVersion() + 1); err != nil {
 			t.Fatal(err)
 		}
+
 		s.floor.syncs.Wait()
-		if s.floor.dirty == late {
-			t.Errorf("sync due = %v, but floor dirty = %v", late, s.floor.dirty)
+		if want := !late; s.floor.dirty != want {
+			t.Errorf("sync due = %t: floor dirty = %t, want %t", late, s.floor.dirty, want)
 		}
 	}
 }
@@ -140,7 +168,10 @@ func (f gatedFile) Sync() error {
 func TestFloorSyncReportsResultOfConcurrentSync(t *testing.T) {
 	for _, want := range []error{nil, unix.EIO} {
 		file := gatedFile{started: make(chan struct{}), result: make(chan error)}
-		f, results := &floorFile{file: file, dirty: true}, make(chan error, 2)
+		f := &floorFile{file: file, dirty: true}
+		results := make(chan error, 2)
+
+		// The second sync must wait for the first, which is blocked.
 		go func() { results <- f.sync() }()
 		<-file.started
 		go func() { results <- f.sync() }()
@@ -149,6 +180,8 @@ func TestFloorSyncReportsResultOfConcurrentSync(t *testing.T) {
 			t.Fatalf("sync returned %v while the file was not durable", err)
 		case <-time.After(20 * time.Millisecond):
 		}
+
+		// Both syncs, and a later one, return the result of the first.
 		file.result <- want
 		for _, err := range []error{<-results, <-results, f.sync()} {
 			if !errors.Is(err, want) {

@@ -38,34 +38,47 @@ func sealedIdentity(format int) []byte {
 }
 
 func TestUnsupportedFormatIsRejectedUnchanged(t *testing.T) {
-	newerMarker, corrupt := fmt.Sprint(formatMarkerPrefix, storeFormat+1), []byte("corrupt")
+	newerMarker := fmt.Sprint(formatMarkerPrefix, storeFormat+1)
+	corrupt := []byte("corrupt")
 	retyped := sealValue(append(newValueBuffer(0), `{"NodeID":"three","Format":99}`...))
+
 	for name, c := range map[string]struct {
 		marker string
 		node   []byte
 		want   string
 	}{
-		"older":                   {"", sealedIdentity(storeFormat - 1), "older build in format 9"},
-		"no NODE":                 {"", nil, "does not record its format"},
-		"corrupt NODE":            {"", corrupt, "does not record its format"},
-		"newer with other fields": {"", retyped, "newer build in format 99"},
-		"newer with corrupt NODE": {newerMarker, corrupt, "newer build in format 11"},
-		"only marker upgraded":    {newerMarker, sealedIdentity(storeFormat), "newer build in format 11"},
-		"only NODE upgraded":      {formatMarker, sealedIdentity(storeFormat + 1), "newer build in format 11"},
+		"older":                   {node: sealedIdentity(storeFormat - 1), want: "older build in format 9"},
+		"no NODE":                 {want: "does not record its format"},
+		"corrupt NODE":            {node: corrupt, want: "does not record its format"},
+		"newer with other fields": {node: retyped, want: "newer build in format 99"},
+		"newer with corrupt NODE": {marker: newerMarker, node: corrupt, want: "newer build in format 11"},
+		"only marker upgraded": {
+			marker: newerMarker, node: sealedIdentity(storeFormat), want: "newer build in format 11",
+		},
+		"only NODE upgraded": {
+			marker: formatMarker, node: sealedIdentity(storeFormat + 1), want: "newer build in format 11",
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			dir := replaceFormat(t, c.marker, c.node)
 			check := func(_ *Store, err error) {
 				t.Helper()
-				if !errors.Is(err, storage.ErrUnsupportedFormat) || errors.Is(err, storage.ErrCorrupt) ||
-					!strings.Contains(err.Error(), c.want) {
-					t.Errorf("got error %v, want an unsupported format error with %q", err, c.want)
+				if !errors.Is(err, storage.ErrUnsupportedFormat) {
+					t.Fatalf("got error %v, want ErrUnsupportedFormat", err)
+				}
+				if errors.Is(err, storage.ErrCorrupt) {
+					t.Errorf("got error %v, want an error other than ErrCorrupt", err)
+				}
+				if !strings.Contains(err.Error(), c.want) {
+					t.Errorf("got error %q, want it to contain %q", err, c.want)
 				}
 			}
+
 			storagetest.CheckUnchanged(t, dir, func() {
 				check(Open(testOptions(t, dir)))
 				check(Inspect(dir, nil))
 			})
+
 			// The other build was interrupted between the two renames of a quarantine.
 			if err := os.Rename(dir, dir+nextSuffix); err != nil {
 				t.Fatal(err)
@@ -76,16 +89,18 @@ func TestUnsupportedFormatIsRejectedUnchanged(t *testing.T) {
 }
 
 func TestEitherFormatRecordIsSufficient(t *testing.T) {
-	for _, dir := range []string{
-		replaceFormat(t, formatMarker, []byte("corrupt")), replaceFormat(t, "", sealedIdentity(storeFormat)),
+	for name, dir := range map[string]string{
+		"only the marker": replaceFormat(t, formatMarker, []byte("corrupt")),
+		"only NODE":       replaceFormat(t, "", sealedIdentity(storeFormat)),
 	} {
 		s := mustOpen(t, dir)
-		if all, err := s.Replicas(); err != nil || len(all) != 3 {
-			t.Errorf("got replicas %v and error %v, want 3 replicas", all, err)
+		if all := mustReplicas(t, s); len(all) != 3 {
+			t.Errorf("%s: got replicas %v, want 3", name, all)
 		}
 		mustClose(t, s)
+
 		if _, err := os.Stat(filepath.Join(dir, formatMarker)); err != nil {
-			t.Error(err)
+			t.Errorf("%s: the format marker is missing after Open: %v", name, err)
 		}
 	}
 }

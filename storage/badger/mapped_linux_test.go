@@ -1,7 +1,6 @@
 package badger
 
 import (
-	"bytes"
 	"os"
 	"strconv"
 	"strings"
@@ -17,6 +16,7 @@ func residentKiB(t *testing.T, path string) (kib int) {
 	if err != nil {
 		t.Skip(err)
 	}
+
 	inMapping := false
 	for line := range strings.Lines(string(text)) {
 		name, value, _ := strings.Cut(strings.TrimSpace(line), ":")
@@ -38,21 +38,21 @@ func residentKiB(t *testing.T, path string) (kib int) {
 func TestFullValueLogLeavesResidentSet(t *testing.T) {
 	s := mustOpen(t, t.TempDir())
 	defer mustClose(t, s)
-	l := newLogGenerator(1, 1<<40, 1<<20)
+	l := newLogGenerator(1, retainAll, 1<<20)
 	fillRandom(l.data, 1)
+
 	mustWrite(t, s, l.nextAppend(4))
 	first := files.Newest(s.options.Dir, "*.vlog")
 	if kib := residentKiB(t, first); kib < 4<<10 {
 		t.Fatalf("%d KiB of the active file are resident, want at least 4096", kib)
 	}
+
 	for files.Newest(s.options.Dir, "*.vlog") == first {
 		mustWrite(t, s, l.nextAppend(4))
 	}
 	if kib := residentKiB(t, first); kib > 1<<10 {
-		t.Errorf("%d KiB of a full file are resident", kib)
+		t.Errorf("%d KiB of a full file are resident, want at most 1024", kib)
 	}
-	got, err := s.Entries(1, 11, 12, 1<<20)
-	if err != nil || len(got) != 1 || !bytes.Equal(got[0].Data, l.data) {
-		t.Errorf("read first entry: got %d entries, %v", len(got), err)
-	}
+
+	checkEntries(t, "read from the full file", mustRead(t, s, 1, 11, 12, 1<<20), 1, l.data)
 }

@@ -1,6 +1,7 @@
 package badger
 
 import (
+	"fmt"
 	"sync"
 	"testing"
 	"time"
@@ -43,26 +44,46 @@ func writePacks(t *testing.T, s *Store, l *logGenerator, packs, size int) (entri
 
 func TestMergeCombinesOldSmallPacksOnce(t *testing.T) {
 	for _, size := range []int{storage.MaxPackBytes / 32, storage.MaxPackBytes / 8} { // values and extents
-		s, l := openForMerging(t, t.TempDir()), newLogGenerator(1, 1<<40, 0)
+		s := openForMerging(t, t.TempDir())
+		l := newLogGenerator(1, retainAll, 0)
 		want := writePacks(t, s, l, 3*storage.MaxPackBytes/size+2, size)
-		writePacks(t, s, newLogGenerator(2, 1<<40, 0), 10, smallPackBytes)
+		writePacks(t, s, newLogGenerator(2, retainAll, 0), 10, smallPackBytes)
+
+		// New entries are not merged.
 		if bytes, _ := runMergeRounds(t, s, 1); bytes != 0 {
-			t.Errorf("merged %d bytes of new entries", bytes)
+			t.Errorf("size %d: merged %d bytes of new entries, want 0", size, bytes)
 		}
+
+		// Once they are old, the small packs of replica 1 are merged, but not those of replica 2.
 		mustClose(t, s)
 		s = openForMerging(t, s.options.Dir)
-		if bytes, _ := runMergeRounds(t, s, 2); bytes > 3<<20 || countPacks(t, s, 1) != 5 || countPacks(t, s, 2) != 10 {
-			t.Errorf("wrote %d bytes, leaving %d and %d packs, want 5 and 10", bytes, countPacks(t, s, 1), countPacks(t, s, 2))
+		bytes, _ := runMergeRounds(t, s, 2)
+		if bytes > 3<<20 {
+			t.Errorf("size %d: merged %d bytes, want at most 3 MiB", size, bytes)
 		}
+		if got := countPacks(t, s, 1); got != 5 {
+			t.Errorf("size %d: the log of small packs has %d packs, want 5", size, got)
+		}
+		if got := countPacks(t, s, 2); got != 10 {
+			t.Errorf("size %d: the log of large packs has %d packs, want 10", size, got)
+		}
+
+		// Later rounds visit only the unmerged tail.
 		want = append(want, writePacks(t, s, l, 1, size)...)
-		if bytes, keys := runMergeRounds(t, s, 5); bytes != 0 || keys != 3 {
-			t.Errorf("later rounds wrote %d bytes and visited %d keys, want 0 and 3", bytes, keys)
+		bytes, keys := runMergeRounds(t, s, 5)
+		if bytes != 0 {
+			t.Errorf("size %d: later rounds merged %d bytes, want 0", size, bytes)
+		}
+		if keys != 3 {
+			t.Errorf("size %d: later rounds visited %d keys, want 3", size, keys)
 		}
 		checkErased(t, s)
+
+		// A restart does not repeat the merge.
 		mustClose(t, s)
 		s = openForMerging(t, s.options.Dir)
 		if bytes, _ := runMergeRounds(t, s, 2); bytes != 0 {
-			t.Errorf("merged %d bytes again after a restart", bytes)
+			t.Errorf("size %d: merged %d bytes after a restart, want 0", size, bytes)
 		}
 		checkLog(t, s, 1, want)
 		mustClose(t, s)
@@ -70,14 +91,18 @@ func TestMergeCombinesOldSmallPacksOnce(t *testing.T) {
 }
 
 func TestMergeContinuesAfterTruncation(t *testing.T) {
-	s, l := openForMerging(t, t.TempDir()), newLogGenerator(1, 1<<40, 0)
+	s := openForMerging(t, t.TempDir())
+	l := newLogGenerator(1, retainAll, 0)
 	defer mustClose(t, s)
-	want := append(writePacks(t, s, l, 3, 10_000), writeDistinct(t, s, l, 3, 10_000)[0])
+	want := writePacks(t, s, l, 3, 10_000)
+	want = append(want, writeDistinct(t, s, l, 3, 10_000)[0])
 	l.state.Last.Index -= 2
 	want = append(want, writePacks(t, s, l, 11, 100_000)...)
+
 	runMergeRounds(t, s, 2)
+
 	if n := countPacks(t, s, 1); n != 3 {
-		t.Errorf("got %d packs, want one per epoch and the last", n)
+		t.Errorf("got %d packs, want 3: one per epoch and the last", n)
 	}
 	checkLog(t, s, 1, want)
 }
@@ -85,22 +110,28 @@ func TestMergeContinuesAfterTruncation(t *testing.T) {
 // The log gains and loses 100 entries per round, and then becomes idle.
 func TestMergeSkipsEntriesThatExpireSoon(t *testing.T) {
 	for retainedRounds, want := range map[uint64]uint64{expiryRounds: 0, 2*expiryRounds + 2: 100} {
-		c, log := mergeCursor{}, indexRange{to: 100 * retainedRounds}
+		cursor := mergeCursor{}
+		log := indexRange{to: 100 * retainedRounds}
 		merged := make(map[uint64]bool)
 		for round := range 8 * expiryRounds {
 			active := round < 5*expiryRounds
 			if active {
 				log.from, log.to = log.from+100, log.to+100
 			}
-			c.startRound(log)
-			due := c.takeDue()
+
+			cursor.startRound(log)
+			due := cursor.takeDue()
 			if active && round > expiryRounds && due.count() != want {
-				t.Fatalf("retention %d, round %d: merged %d entries, want %d", retainedRounds, round, due.count(), want)
+				t.Fatalf("retention %d, round %d: merged %d entries, want %d",
+					retainedRounds, round, due.count(), want)
 			}
+
 			for i := due.from; i < due.to; i++ {
-				merged[i], c.next = true, due.to
+				merged[i] = true
+				cursor.next = due.to
 			}
 		}
+
 		for i := log.from; i < log.to; i++ {
 			if !merged[i] {
 				t.Fatalf("retention %d: entry %d was neither trimmed nor merged", retainedRounds, i)
@@ -118,17 +149,17 @@ func TestMergeJobGrowsWithTransactions(t *testing.T) {
 		overdue   bool
 		wantPacks int
 	}{
-		"idle":       {0, false, 1},
-		"light load": {30, false, 3},
-		"heavy load": {150, false, 15},
-		"overdue":    {0, true, 9},
+		"idle":       {busyLogs: 0, wantPacks: 1},
+		"light load": {busyLogs: 30, wantPacks: 3},
+		"heavy load": {busyLogs: 150, wantPacks: 15},
+		"overdue":    {overdue: true, wantPacks: 9},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := openForMerging(t, t.TempDir())
 			defer mustClose(t, s)
 			logs := make([]*logGenerator, 150)
 			for i := range logs {
-				logs[i] = newLogGenerator(storage.ReplicaID(i+1), 1<<40, entryBytes)
+				logs[i] = newLogGenerator(storage.ReplicaID(i+1), retainAll, entryBytes)
 			}
 			for range 18 {
 				appendToEach(t, s, logs[:16])
@@ -171,10 +202,13 @@ func TestMergeDuringReadIsRetried(t *testing.T) {
 	for _, packs := range []int{10, 11} { // the file is deleted, or gets a hole
 		o := testOptions(t, t.TempDir())
 		o.MergeDelay = 24 * time.Hour
-		s, l := mustOpenWith(t, o), newLogGenerator(1, 1<<40, 0)
+		s := mustOpenWith(t, o)
+		l := newLogGenerator(1, retainAll, 0)
 		want := writePacks(t, s, l, packs, 100_000)
 		sealValueLog(t, s)
 		writePacks(t, s, l, 1, 100_000)
+
+		// The read allocates its buffer between locating the pack and reading it.
 		merge := sync.OnceFunc(func() {
 			runMergeRounds(t, s, 2)
 			freeAfter(t, s, time.Minute)
@@ -183,9 +217,15 @@ func TestMergeDuringReadIsRetried(t *testing.T) {
 			merge()
 			return make([]byte, bytes)
 		}
+
 		got, err := s.ReadEntries(1, 11, 12, 1<<20, storage.ReadOptions{Alloc: alloc})
-		if len(got) != 1 || !allHaveData(got, want[0].Data) || s.Usage().Reclaimed == 0 {
-			t.Errorf("got %d entries and usage %+v, want the first entry and reclaimed space: %v", len(got), s.Usage(), err)
+		if err != nil {
+			t.Fatalf("%d packs: read during the merge: %v", packs, err)
+		}
+
+		checkEntries(t, fmt.Sprint(packs, " packs"), got, 1, want[0].Data)
+		if usage := s.Usage(); usage.Reclaimed == 0 {
+			t.Errorf("%d packs: got usage %+v, want reclaimed space", packs, usage)
 		}
 		mustClose(t, s)
 	}
@@ -193,11 +233,15 @@ func TestMergeDuringReadIsRetried(t *testing.T) {
 
 func TestOverdueMergeContinuesWithMissedRounds(t *testing.T) {
 	const size = storage.MaxPackBytes / 32
-	s, l := openForMerging(t, t.TempDir()), newLogGenerator(1, 1<<40, 0)
+	s := openForMerging(t, t.TempDir())
+	l := newLogGenerator(1, retainAll, 0)
 	defer mustClose(t, s)
+
 	want := writePacks(t, s, l, 33, size)
 	runMergeRounds(t, s, 1)
 	want = append(want, writePacks(t, s, l, 32, size)...)
+
+	// A round that starts before the previous one has finished makes merging overdue.
 	m := &s.maintenance.merges
 	for _, overdue := range []bool{false, true} { // no job runs between these rounds
 		m.lastRound = time.Time{}
@@ -206,10 +250,13 @@ func TestOverdueMergeContinuesWithMissedRounds(t *testing.T) {
 			t.Errorf("overdue is %t, want %t", m.overdue, overdue)
 		}
 	}
+
+	// The work of both rounds completes without a further round.
 	reclaimAll(t, s)
 	if n := countPacks(t, s, 1); n != 3 {
-		t.Errorf("got %d packs without another round, want two merged packs and the last", n)
+		t.Errorf("got %d packs without another round, want 3: two merged packs and the last", n)
 	}
+
 	runMergeRounds(t, s, 1)
 	if m.overdue {
 		t.Error("merging is overdue after it has caught up")

@@ -13,20 +13,25 @@ func TestTransactionStallsOnlyForOverdueMerging(t *testing.T) {
 		packBytes, appended int64
 		job, want           time.Duration
 	}{
-		"overdue":     {true, small, baseJobBytes, short, short},
-		"slow read":   {true, small, baseJobBytes, time.Hour, maxMergeStall},
-		"on schedule": {false, small, baseJobBytes, short, 0},
-		"few appends": {true, small, baseJobBytes - small, short, 0},
-		"large packs": {true, smallPackBytes, baseJobBytes, short, 0},
+		"overdue":     {overdue: true, packBytes: small, appended: baseJobBytes, job: short, want: short},
+		"slow read":   {overdue: true, packBytes: small, appended: baseJobBytes, job: time.Hour, want: maxMergeStall},
+		"on schedule": {overdue: false, packBytes: small, appended: baseJobBytes, job: short, want: 0},
+		"few appends": {overdue: true, packBytes: small, appended: baseJobBytes - small, job: short, want: 0},
+		"large packs": {overdue: true, packBytes: smallPackBytes, appended: baseJobBytes, job: short, want: 0},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			m := maintenanceState{job: &maintenanceJob{done: make(chan struct{})}, merges: mergeState{overdue: c.overdue}}
+			m := maintenanceState{
+				job:    &maintenanceJob{done: make(chan struct{})},
+				merges: mergeState{overdue: c.overdue},
+			}
 			defer time.AfterFunc(c.job, func() { close(m.job.done) }).Stop()
 			for range c.appended / c.packBytes {
 				m.countAppendedPack(c.packBytes)
 			}
+
 			start := time.Now()
 			m.stallForMerging()
+
 			if got := time.Since(start); got != c.want {
 				t.Errorf("%s: stalled for %v, want %v", name, got, c.want)
 			}

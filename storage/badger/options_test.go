@@ -42,7 +42,7 @@ func TestLargeWriteBufferDoesNotEnlargeValueLogFiles(t *testing.T) {
 	}
 
 	const writeMiB = 4
-	log := newLogGenerator(1, 1<<40, 1<<20)
+	log := newLogGenerator(1, retainAll, 1<<20)
 	for files.Newest(options.Dir, "*.vlog") == first {
 		mustWrite(t, s, log.nextAppend(writeMiB))
 	}

@@ -21,10 +21,16 @@ func TestPackFormat(t *testing.T) {
 		{Term: new(uint64(6)), Type: raftpb.EntryConfChangeV2.Enum()},
 	})
 	location := encodeLocation(extent.Location{File: 3, Block: 4, Bytes: 74})
+
 	got := hex.EncodeToString(header) + "\n" + hex.EncodeToString(location)
-	if want, err := os.ReadFile("testdata/pack.hex"); err != nil || got != strings.TrimSpace(string(want)) {
-		t.Errorf("got\n%s\nwant\n%s\n%v", got, want, err)
+	want, err := os.ReadFile("testdata/pack.hex")
+	if err != nil {
+		t.Fatal(err)
 	}
+	if got != strings.TrimSpace(string(want)) {
+		t.Errorf("the encoded header and location are\n%s\nwant\n%s", got, want)
+	}
+
 	table, err := p.decodeHeader(header)
 	if err != nil {
 		t.Fatal(err)

@@ -36,15 +36,18 @@ func forEachColdLog(t *testing.T, f func(*testing.T, coldLog)) {
 			o := testOptions(t, t.TempDir())
 			o.DisableExtents = !extents
 			o.MergeDelay = time.Hour
-			s, l := mustOpenWith(t, o), newLogGenerator(1, 1<<40, 100<<10)
+			s := mustOpenWith(t, o)
+			l := newLogGenerator(1, retainAll, 100<<10)
 			fillRandom(l.data, 1)
 			for range coldPacks {
 				mustWrite(t, s, l.nextAppend(coldPackEntries))
 			}
+
 			path := files.Newest(o.Dir, "*.vlog")
 			if extents {
 				path = extentPath(o.Dir, indexedExtents(t, s, 1)[0])
 			}
+
 			mustClose(t, s)
 			s = mustOpenWith(t, o)
 			defer mustClose(t, s)
@@ -57,7 +60,8 @@ func forEachColdLog(t *testing.T, f func(*testing.T, coldLog)) {
 				}
 				return nil
 			})
-			f(t, coldLog{s, path, l.data})
+
+			f(t, coldLog{store: s, path: path, data: l.data})
 			awaitScheduler(t, s, 0, 0)
 		})
 	}
@@ -94,6 +98,7 @@ func TestOnlyColdBackgroundReadsWait(t *testing.T) {
 	forEachColdLog(t, func(t *testing.T, l coldLog) {
 		results := make(chan error, 3)
 		whileSaturated(l.store, func() {
+			// A fetch, a verification and a table check all wait for the scheduler.
 			go func() { results <- l.read(iosched.Fetch, nil) }()
 			go func() { results <- storage.Verify(t.Context(), l.store, func(storage.VerifyProgress) {}) }()
 			go func() {
@@ -102,19 +107,22 @@ func TestOnlyColdBackgroundReadsWait(t *testing.T) {
 			}()
 			awaitScheduler(t, l.store, iosched.Depth, cap(results))
 			if n := cachedPages(t, l.path); n > 0 {
-				t.Errorf("waiting readers loaded %d pages", n)
+				t.Errorf("waiting readers loaded %d pages, want 0", n)
 			}
-			mustWrite(t, l.store, newLogGenerator(3, 1<<40, 100).nextAppend(1))
+
+			// Writes, foreground reads and cached reads proceed.
+			mustWrite(t, l.store, newLogGenerator(3, retainAll, 100).nextAppend(1))
 			// The first read caches the data for the second.
 			for _, class := range []iosched.Class{iosched.Foreground, iosched.Fetch} {
 				if err := l.read(class, nil); err != nil {
-					t.Error(err)
+					t.Errorf("read of class %v while saturated: %v", class, err)
 				}
 			}
 		})
+
 		for range cap(results) {
 			if err := <-results; err != nil {
-				t.Error(err)
+				t.Errorf("background reader after the saturation: %v", err)
 			}
 		}
 	})
@@ -124,19 +132,25 @@ func TestColdReadPrefetchesUpToDepth(t *testing.T) {
 	forEachColdLog(t, func(t *testing.T, l coldLog) {
 		completed, maxOutstanding := 0, 0
 		err := l.read(iosched.Upload, func(n int) []byte {
-			if loaded := cachedPages(t, l.path) << 12 / len(l.data) / coldPackEntries; loaded > completed+iosched.Depth {
-				t.Errorf("%d packs are loaded after %d reads", loaded, completed)
+			loaded := cachedPages(t, l.path) << 12 / len(l.data) / coldPackEntries
+			if limit := completed + iosched.Depth; loaded > limit {
+				t.Errorf("%d packs are loaded after %d reads, want at most %d", loaded, completed, limit)
 			}
 			maxOutstanding = max(maxOutstanding, l.store.io.Stats().Outstanding)
 			completed++
 			return make([]byte, n)
 		})
+
+		if err != nil {
+			t.Fatalf("cold read: %v", err)
+		}
+
 		// Between two packs, the grant of the first is already released.
-		if err != nil || maxOutstanding < iosched.Depth-1 {
-			t.Errorf("at most %d requests were outstanding, want %d (error %v)", maxOutstanding, iosched.Depth-1, err)
+		if want := iosched.Depth - 1; maxOutstanding < want {
+			t.Errorf("the peak was %d outstanding requests, want at least %d", maxOutstanding, want)
 		}
 		if got := l.store.io.Stats().Admitted[iosched.Upload]; got != coldPacks {
-			t.Errorf("%d requests were admitted for %d packs", got, coldPacks)
+			t.Errorf("%d requests were admitted, want one for each of the %d packs", got, coldPacks)
 		}
 	})
 }
@@ -149,27 +163,31 @@ func TestColdReadLoadsSmallPackOnce(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
+
 		lookUp(11)
 		polltest.Eventually(t, "exactly one pack is cached", func(context.Context) error {
 			if n := cachedPages(t, l.path) << 12 / len(l.data); n != coldPackEntries {
-				return fmt.Errorf("%d entries are cached", n)
+				return fmt.Errorf("%d entries are cached, want %d", n, coldPackEntries)
 			}
 			return nil
 		})
+
 		lookUp(12)
 		if got := l.store.io.Stats().Admitted[iosched.Fetch]; got != 1 {
-			t.Errorf("%d requests were admitted for one pack", got)
+			t.Errorf("%d requests were admitted for one pack, want 1", got)
 		}
 	})
 }
 
 func TestCopyAndMaintenanceCommitsWait(t *testing.T) {
 	forEachColdLog(t, func(t *testing.T, l coldLog) {
-		log := newLogGenerator(3, 1<<40, len(l.data))
+		log := newLogGenerator(3, retainAll, len(l.data))
 		chunk := storage.Append{State: log.state}
 		mustWrite(t, l.store, chunk)
 		chunk.NextEntries = log.nextAppend(2).Entries
 		chunk.State.Next = storage.LogRange{Start: log.state.Start, Last: log.state.Last}
+
+		// A write without appends is a maintenance commit.
 		for _, appends := range [][]storage.Append{{chunk}, nil} {
 			result := make(chan error, 1)
 			whileSaturated(l.store, func() {
@@ -177,7 +195,7 @@ func TestCopyAndMaintenanceCommitsWait(t *testing.T) {
 				awaitScheduler(t, l.store, iosched.Depth, 1)
 			})
 			if err := <-result; err != nil {
-				t.Error(err)
+				t.Errorf("write of %d appends after the saturation: %v", len(appends), err)
 			}
 		}
 	})

@@ -8,7 +8,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"testing"
 
 	"github.com/dgraph-io/badger/v4"
@@ -29,7 +28,8 @@ type oneTableStore struct {
 
 func newOneTableStore(t *testing.T) oneTableStore {
 	t.Helper()
-	dir, log := t.TempDir(), newLogGenerator(1, 1<<40, 100)
+	dir := t.TempDir()
+	log := newLogGenerator(1, retainAll, 100)
 	s := mustOpen(t, dir)
 	mustWrite(t, s, log.nextAppend(100))
 	mustClose(t, s)
@@ -65,9 +65,13 @@ func (s oneTableStore) checkIntact(o Options) {
 	s.t.Helper()
 	opened := mustOpenWith(s.t, o)
 	defer mustClose(s.t, opened)
-	states, err := opened.Replicas()
-	if err != nil || len(states) != 1 || states[0].Last != s.state.Last {
-		s.t.Errorf("got replicas %+v and error %v, want one that ends at %v", states, err, s.state.Last)
+
+	states := mustReplicas(s.t, opened)
+	if len(states) != 1 {
+		s.t.Fatalf("got replicas %+v, want one", states)
+	}
+	if got := states[0].Last; got != s.state.Last {
+		s.t.Errorf("the log ends at %v, want %v", got, s.state.Last)
 	}
 }
 
@@ -87,9 +91,7 @@ func TestOpenChecksTablesOfInterruptedCompaction(t *testing.T) {
 
 			o := testOptions(t, s.dir)
 			_, err := Open(o)
-			if !errors.Is(err, storage.ErrCorrupt) || !strings.Contains(err.Error(), "table "+name) {
-				t.Fatalf("Open = %v, want ErrCorrupt for table %s", err, name)
-			}
+			checkCorrupt(t, "Open", err, "table "+name)
 
 			o.Irreplaceable = true // corrects the bit
 			s.checkIntact(o)

@@ -20,17 +20,20 @@ func TestLargeEntriesReadIntoCallerBuffers(t *testing.T) {
 	o.Watermarks.FreePercent = 100 // prevents merges
 	s := mustOpenWith(t, o)
 	defer mustClose(t, s)
+
 	sizes := []int{1, 100, minAllocBytes - 100, minAllocBytes, 200_000, 1 << 20, 3 << 20}
 	for _, edge := range []int{1 << 14, 1 << 21} { // varint length boundaries
 		for n := edge - 3; n < edge+3; n++ {
 			sizes = append(sizes, n-packOf(1, 0, 1).headerBytes())
 		}
 	}
+
 	l := newLogGenerator(1, uint64(len(sizes)), 0)
 	for i, n := range sizes {
 		l.data = bytes.Repeat([]byte{byte(i + 1)}, n)
 		mustWrite(t, s, l.nextAppend(1))
 	}
+
 	allocated := 0
 	alloc := func(n int) []byte {
 		allocated += n
@@ -38,13 +41,18 @@ func TestLargeEntriesReadIntoCallerBuffers(t *testing.T) {
 	}
 	end := l.state.Last.Index + 1
 	entries, err := s.ReadEntries(1, 11, end, 1<<62, storage.ReadOptions{Alloc: alloc})
-	if err != nil || len(entries) != len(sizes) {
-		t.Fatalf("got %d entries, want %d (error %v)", len(entries), len(sizes), err)
+	if err != nil {
+		t.Fatal(err)
 	}
+	if len(entries) != len(sizes) {
+		t.Fatalf("got %d entries, want %d", len(entries), len(sizes))
+	}
+
+	// Only the packs of large entries use the caller's buffers.
 	large := 0
 	for i, n := range sizes {
-		if !bytes.Equal(entries[i].Data, bytes.Repeat([]byte{byte(i + 1)}, n)) {
-			t.Errorf("%d-byte entry has unexpected data", n)
+		if want := bytes.Repeat([]byte{byte(i + 1)}, n); !bytes.Equal(entries[i].Data, want) {
+			t.Errorf("%d-byte entry %s", n, describeDifference(entries[i].Data, want))
 		}
 		if n >= minAllocBytes {
 			large += n + packOf(1, 0, 1).headerBytes()
@@ -63,9 +71,9 @@ func checkMaxBytes(t *testing.T, s *Store, sizes []int) {
 	for i, n := range sizes {
 		sum += uint64(n)
 		for less := range uint64(2) {
-			entries, err := s.Entries(1, 11, 11+uint64(len(sizes)), sum-less)
-			if want := max(i+1-int(less), 1); err != nil || len(entries) != want {
-				t.Fatalf("%d entries fit into %d bytes, want %d: %v", len(entries), sum-less, want, err)
+			entries := mustRead(t, s, 1, 11, 11+uint64(len(sizes)), sum-less)
+			if want := max(i+1-int(less), 1); len(entries) != want {
+				t.Fatalf("%d entries fit into %d bytes, want %d", len(entries), sum-less, want)
 			}
 		}
 	}
@@ -77,15 +85,14 @@ func TestDirectReadFallsBackToBadger(t *testing.T) {
 	defer mustClose(t, s)
 	l := newLogGenerator(1, 10, 100_000)
 	mustWrite(t, s, l.nextAppend(3))
+
 	for name, dir := range map[string]string{"no file": t.TempDir(), "empty file": emptyValueLogDir(t)} {
 		err := s.readReplica(1, func(txn *badger.Txn, h replicaRecord) error {
 			r := s.newLogReader(txn, h, nil)
 			defer r.close()
 			r.values = files.NewValueLogReader(dir)
 			entries, err := r.read(indexRange{0, 11, 14}, 1<<20)
-			if len(entries) != 3 || !allHaveData(entries, l.data) {
-				t.Errorf("%s: %d entries were read", name, len(entries))
-			}
+			checkEntries(t, name, entries, 3, l.data)
 			return err
 		})
 		if err != nil {
@@ -99,12 +106,16 @@ func TestDirectReadFallsBackToBadger(t *testing.T) {
 func TestUnreadableSectorIsCorruption(t *testing.T) {
 	s := mustOpen(t, t.TempDir())
 	defer mustClose(t, s)
-	intact, small, large := newLogGenerator(1, 1<<40, 2<<10), newLogGenerator(2, 1<<40, 2<<10),
-		newLogGenerator(3, 1<<40, minAllocBytes)
+	intact := newLogGenerator(1, retainAll, 2<<10)
+	small := newLogGenerator(2, retainAll, 2<<10)
+	large := newLogGenerator(3, retainAll, minAllocBytes)
 	a := small.nextAppend(10)
-	a.Checkpoint = &storage.Checkpoint{Position: a.State.Start, Conf: &raftpb.ConfState{}, Machine: make([]byte, 2<<10)}
+	a.Checkpoint = &storage.Checkpoint{
+		Position: a.State.Start, Conf: &raftpb.ConfState{}, Machine: make([]byte, 2<<10),
+	}
+
 	// Values within a write are unordered, so truncate inside a separate, unused value.
-	between := newLogGenerator(4, 1<<40, 8<<10)
+	between := newLogGenerator(4, retainAll, 8<<10)
 	mustWrite(t, s, intact.nextAppend(10))
 	mustWrite(t, s, between.nextAppend(1))
 	mustWrite(t, s, a, large.nextAppend(1))
@@ -112,9 +123,8 @@ func TestUnreadableSectorIsCorruption(t *testing.T) {
 	if err := os.Truncate(files.Newest(s.options.Dir, "*.vlog"), 24<<10); err != nil {
 		t.Fatal(err)
 	}
-	if entries, err := s.Entries(1, 11, 21, 1<<20); err != nil || !allHaveData(entries, intact.data) {
-		t.Errorf("read intact replica: %d entries, %v", len(entries), err)
-	}
+
+	checkEntries(t, "intact replica", mustRead(t, s, 1, 11, 21, 1<<20), 10, intact.data)
 	for r, last := range map[storage.ReplicaID]uint64{2: 20, 3: 11} {
 		if _, err := s.Entries(r, last, last+1, 1<<20); !errors.Is(err, storage.ErrCorrupt) {
 			t.Errorf("unreadable entry of replica %d: got %v, want ErrCorrupt", r, err)
@@ -123,9 +133,11 @@ func TestUnreadableSectorIsCorruption(t *testing.T) {
 	if _, err := s.Checkpoint(2); !errors.Is(err, storage.ErrCorrupt) {
 		t.Errorf("unreadable checkpoint: got %v, want ErrCorrupt", err)
 	}
-	if err := s.load(); err != nil || len(s.suspect) != 2 {
-		t.Errorf("suspect replicas = %v, want 2: %v", s.suspect, err)
+
+	if err := s.load(); err != nil {
+		t.Fatalf("load = %v, want nil", err)
 	}
+	checkSuspect(t, s, "after the load", 2, 3)
 }
 
 // emptyValueLogDir returns a directory with empty value log files.

@@ -22,17 +22,29 @@ func TestRemovedReplicaRetainsOnlyTombstone(t *testing.T) {
 			mustWrite(t, s, storage.Append{State: first.State, Remove: true})
 		}
 	}
+
 	check := func(when string) {
 		t.Helper()
-		if len(s.records) != 1 || len(s.sizes.replicas) != 1 {
-			t.Errorf("%s: got %d records and %d size entries, want 1 each", when, len(s.records), len(s.sizes.replicas))
+		if got := len(s.records); got != 1 {
+			t.Errorf("%s: got %d records, want 1", when, got)
 		}
+		if got := len(s.sizes.replicas); got != 1 {
+			t.Errorf("%s: got %d size entries, want 1", when, got)
+		}
+
 		err := s.Write([]storage.Append{newLogGenerator(count, 8, 100).nextAppend(1)})
-		if !errors.Is(err, storage.ErrRemoved) || !s.IsRemoved(count) || s.IsRemoved(1) || s.IsRemoved(count+1) {
+		if !errors.Is(err, storage.ErrRemoved) {
 			t.Errorf("%s: write to removed replica = %v, want ErrRemoved", when, err)
 		}
+		for r, want := range map[storage.ReplicaID]bool{1: false, count: true, count + 1: false} {
+			if got := s.IsRemoved(r); got != want {
+				t.Errorf("%s: IsRemoved(%d) = %t, want %t", when, r, got, want)
+			}
+		}
 	}
+
 	check("before restart")
+
 	mustClose(t, s)
 	s = mustOpen(t, dir)
 	defer mustClose(t, s)
@@ -45,20 +57,24 @@ func TestLoadingRemovedEntriesDoesNotAllocate(t *testing.T) {
 	const count = 4
 	s := mustOpen(t, t.TempDir())
 	defer mustClose(t, s)
-	mustWrite(t, s, newLogGenerator(1, 1<<40, 8).nextAppend(count*storage.MaxPackEntries))
+	mustWrite(t, s, newLogGenerator(1, retainAll, 8).nextAppend(count*storage.MaxPackEntries))
 	delete(s.records, 1)
 	s.removed[1] = struct{}{}
+
 	err := s.view(s.version, func(txn *badger.Txn) error {
-		l, entries := &loader{Store: s, txn: txn}, 0
+		l := &loader{Store: s, txn: txn}
+		entries := 0
 		scan := l.newIndexScan()
 		scan.files = files.ValueLogs(s.options.Dir)
 		l.scanPrefix('L', func(item *badger.Item) {
-			if entries++; entries == count/2 {
+			entries++
+			if entries == count/2 {
 				if n := testing.AllocsPerRun(10, func() { _ = scan.loadPack(1, item) }); n > 0 {
 					t.Errorf("loadPack allocates %v times, want 0", n)
 				}
 			}
 		})
+
 		if entries != count {
 			t.Errorf("scanned %d packs, want %d", entries, count)
 		}

@@ -18,13 +18,14 @@ func TestSizeIndexAccuracy(t *testing.T) {
 		var s sizeIndex
 		var sizes []int64
 		start, peak := uint64(0), int64(0)
+
 		for range rapid.IntRange(1, 40).Draw(t, "steps") {
 			last := start + uint64(len(sizes))
 			switch rapid.IntRange(0, 3).Draw(t, "step") {
 			case 0: // truncation
 				keep := rapid.IntRange(0, len(sizes)).Draw(t, "kept")
 				sizes = sizes[:keep]
-			case 1:
+			case 1: // trim
 				trim := rapid.IntRange(0, len(sizes)).Draw(t, "trimmed")
 				start, sizes = start+uint64(trim), sizes[trim:]
 				s.trim(start)
@@ -32,6 +33,7 @@ func TestSizeIndexAccuracy(t *testing.T) {
 				start, sizes = last+uint64(rapid.IntRange(0, 5).Draw(t, "ahead")), nil
 				s.trim(start)
 			}
+
 			for range rapid.IntRange(1, 300).Draw(t, "more") {
 				n := largest
 				if !same {
@@ -40,6 +42,7 @@ func TestSizeIndexAccuracy(t *testing.T) {
 				sizes = append(sizes, n)
 				s.add(start+uint64(len(sizes)), n)
 			}
+
 			want := int64(0)
 			for _, n := range sizes {
 				want += n
@@ -50,9 +53,11 @@ func TestSizeIndexAccuracy(t *testing.T) {
 			if !same {
 				tolerance = max(minSampleSpacing, peak/(maxSizeSamples/2)) + largest
 			}
-			if off < -tolerance-1 || off > tolerance+1 || len(s.samples) > maxSizeSamples {
-				t.Fatalf("estimate is off by %d of %d bytes, want at most %d; %d samples",
-					off, want, tolerance, len(s.samples))
+			if off < -tolerance-1 || off > tolerance+1 {
+				t.Fatalf("estimate is off by %d of %d bytes, want at most %d", off, want, tolerance+1)
+			}
+			if len(s.samples) > maxSizeSamples {
+				t.Fatalf("the index has %d samples, want at most %d", len(s.samples), maxSizeSamples)
 			}
 		}
 	})

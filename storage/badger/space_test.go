@@ -8,46 +8,48 @@ import (
 
 // The ballast is created if space permits, survives restarts, and is deleted when it is disabled.
 func TestBallast(t *testing.T) {
+	const ballastBytes, missing = 3<<20 + 1, -1
 	dir := t.TempDir()
-	path := filepath.Join(dir, ballastName)
-	size := func() int64 {
-		info, err := os.Stat(path)
-		if err != nil {
-			return -1
+	checkSize := func(when string, want int64) {
+		t.Helper()
+		got := int64(missing)
+		if info, err := os.Stat(filepath.Join(dir, ballastName)); err == nil {
+			got = info.Size()
 		}
-		return info.Size()
+		if got != want {
+			t.Fatalf("%s: ballast size = %d, want %d (%d means no file)", when, got, want, missing)
+		}
 	}
+
 	start := func(bytes int64) *Store {
 		t.Helper()
-		s, err := Open(Options{Dir: dir, Fatal: func(err error) { t.Error(err) }, BallastBytes: bytes})
-		if err != nil {
-			t.Fatal(err)
-		}
-		return s
+		return mustOpenWith(t, Options{Dir: dir, Fatal: func(err error) { t.Error(err) }, BallastBytes: bytes})
 	}
-	s := start(3<<20 + 1)
-	if size() != -1 {
-		t.Fatal("ballast exists before RestoreBallast")
-	}
+
+	s := start(ballastBytes)
+	checkSize("before RestoreBallast", missing)
+
+	// The ballast does not count as used space.
 	used := s.Usage().Disk
-	if err := s.RestoreBallast(); err != nil || size() != 3<<20+1 {
-		t.Fatalf("%d bytes, %v", size(), err)
+	if err := s.RestoreBallast(); err != nil {
+		t.Fatal(err)
 	}
+	checkSize("after RestoreBallast", ballastBytes)
 	if got := s.Usage().Disk; got != used {
-		t.Fatalf("the ballast counts as used: %d after %d", got, used)
+		t.Fatalf("disk usage with the ballast = %d, want %d as without it", got, used)
 	}
 	mustClose(t, s)
-	mustClose(t, start(3<<20+1))
-	if size() != 3<<20+1 {
-		t.Fatalf("unexpected ballast size %d after restart with free space", size())
-	}
+
+	mustClose(t, start(ballastBytes))
+	checkSize("after a restart with free space", ballastBytes)
+
 	mustClose(t, start(0))
-	if size() != -1 {
-		t.Fatalf("unexpected ballast size %d after restart without ballast", size())
-	}
+	checkSize("after a restart without ballast", missing)
+
 	s = start(1 << 60) // simulates free space below the ballast size
-	if err := s.RestoreBallast(); err != nil || size() != -1 {
-		t.Fatalf("ballast was recreated despite insufficient space: %d bytes, %v", size(), err)
+	if err := s.RestoreBallast(); err != nil {
+		t.Fatal(err)
 	}
+	checkSize("after RestoreBallast with insufficient space", missing)
 	mustClose(t, s)
 }

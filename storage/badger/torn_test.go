@@ -3,14 +3,13 @@ package badger
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"maps"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"slices"
 	"testing"
-
-	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
@@ -29,25 +28,21 @@ func captureWrite(t *testing.T) writeCapture {
 	s := mustOpen(t, dir)
 	write := func() {
 		var group []storage.Append
-		states, err := s.Replicas()
-		if err != nil {
-			t.Fatal(err)
-		}
-		for _, state := range states[:2] {
+		for _, state := range mustReplicas(t, s)[:2] {
 			a := crashAppend(&state)
 			a.Checkpoint = nil
 			group = append(group, a)
 		}
-		if err := s.Write(group); err != nil {
-			t.Fatal(err)
-		}
+		mustWrite(t, s, group...)
 	}
+
 	write() // initialize the files that the captured write will use
 	w := writeCapture{before: readStoreFiles(t, s)}
-	w.statesBefore, _ = s.Replicas()
+	w.statesBefore = mustReplicas(t, s)
+
 	write()
 	w.after = readStoreFiles(t, s)
-	w.statesAfter, _ = s.Replicas()
+	w.statesAfter = mustReplicas(t, s)
 	mustClose(t, s)
 	return w
 }
@@ -84,6 +79,7 @@ func (w writeCapture) tornDir(t *testing.T, kind string, stale func(block int) b
 		if name == floorName {
 			b = bytes.Clone(old)
 		}
+
 		if filepath.Ext(name) == kind {
 			for at := 0; at < len(b) && at < len(old); at += sector {
 				end := min(at+sector, len(b), len(old))
@@ -96,12 +92,14 @@ func (w writeCapture) tornDir(t *testing.T, kind string, stale func(block int) b
 				changed++
 			}
 		}
+
 		used := bytes.TrimRight(b, "\x00") // keep the file sparse
 		if err := errors.Join(os.WriteFile(filepath.Join(dir, name), used, 0o600),
 			os.Truncate(filepath.Join(dir, name), int64(len(b)))); err != nil {
 			t.Fatal(err)
 		}
 	}
+
 	if changed < 2 {
 		t.Fatalf("the write changed %d blocks of %s: it is too small to be torn", changed, kind)
 	}
@@ -114,15 +112,16 @@ func TestTornWriteIsAtomic(t *testing.T) {
 	longtest.Require(t)
 	w := captureWrite(t)
 	applied, dropped := 0, 0
+
 	for block := range 4 {
 		for _, stale := range []func(int) bool{
-			func(b int) bool { return b >= block }, func(b int) bool { return b == block },
+			func(b int) bool { return b >= block }, // truncated at the sector
+			func(b int) bool { return b == block }, // only the sector is omitted
 		} {
 			s := mustOpen(t, w.tornDir(t, ".mem", stale))
-			if bad := s.SuspectReplicas(); len(bad) > 0 {
-				t.Fatalf("block %d: suspect: %v", block, bad)
-			}
-			states, _ := s.Replicas()
+			checkNoSuspect(t, s, fmt.Sprint("torn at block ", block))
+
+			states := mustReplicas(t, s)
 			switch {
 			case slices.Equal(states, w.statesAfter):
 				applied++
@@ -135,6 +134,7 @@ func TestTornWriteIsAtomic(t *testing.T) {
 			mustClose(t, s)
 		}
 	}
+
 	if applied == 0 || dropped == 0 {
 		t.Errorf("write was applied %d times and dropped %d times, want both outcomes", applied, dropped)
 	}
@@ -147,11 +147,13 @@ func TestTornValueIsDetected(t *testing.T) {
 	w := captureWrite(t)
 	random := rand.New(rand.NewPCG(3, 4))
 	found := 0
+
 	for range 12 {
 		keep := random.IntN(3)
 		s := mustOpen(t, w.tornDir(t, ".vlog", func(int) bool { return random.IntN(3) >= keep }))
 		bad := s.SuspectReplicas()
-		states, _ := s.Replicas()
+		states := mustReplicas(t, s)
+
 		for _, state := range states {
 			at := int(state.Replica) - 1
 			if state != w.statesBefore[at] && state != w.statesAfter[at] {
@@ -159,18 +161,22 @@ func TestTornValueIsDetected(t *testing.T) {
 					state.Replica, state, w.statesBefore[at], w.statesAfter[at])
 			}
 		}
+
 		if len(states)+len(bad) != len(w.statesBefore) {
 			t.Fatalf("got %d healthy replicas and suspect %v, want %d in total", len(states), bad, len(w.statesBefore))
 		}
 		for r, err := range bad {
-			if !errors.Is(err, storage.ErrCorrupt) || r == 3 {
-				t.Fatalf("replica %d is suspect: %v", r, err)
+			checkCorrupt(t, fmt.Sprint("suspect replica ", r), err, "")
+			if r == 3 {
+				t.Fatalf("replica 3 is suspect, although the write did not include it: %v", err)
 			}
 			found++
 		}
+
 		checkAllEntries(t, s, states)
 		mustClose(t, s)
 	}
+
 	if found == 0 {
 		t.Error("no replica was ever suspect: nothing was torn")
 	}
@@ -180,19 +186,11 @@ func TestTornValueIsDetected(t *testing.T) {
 func checkAllEntries(t *testing.T, s *Store, states []storage.State) {
 	t.Helper()
 	for _, state := range states {
-		entries, err := s.Entries(state.Replica, state.Start.Index+1, state.Last.Index+1, 1<<62)
-		if err != nil {
-			t.Fatalf("replica %d: %v", state.Replica, err)
-		}
-		for _, e := range entries {
-			if !hasExpectedData(e, state.Replica) {
-				t.Fatalf("entry %d of replica %d has unexpected data", e.GetIndex(), state.Replica)
+		for _, e := range mustRead(t, s, state.Replica, state.Start.Index+1, state.Last.Index+1, 1<<62) {
+			// The entries of populate are padded, so only their prefix matches crashEntry.
+			if want := crashEntry(state.Replica, e.GetIndex()).Data; !bytes.HasPrefix(e.Data, want) {
+				t.Fatalf("entry %d of replica %d %s", e.GetIndex(), state.Replica, describeDifference(e.Data, want))
 			}
 		}
 	}
-}
-
-// hasExpectedData reports whether e matches crashEntry.
-func hasExpectedData(e *raftpb.Entry, r storage.ReplicaID) bool {
-	return bytes.HasPrefix(e.Data, crashEntry(r, e.GetIndex()).Data)
 }

@@ -26,14 +26,16 @@ func markCrashed(t *testing.T, dir string) {
 	}
 }
 
-// checkRecovered opens the store and checks that it has n intact replicas and nothing left to verify.
+// checkRecovered opens the store and checks that it has n intact replicas and nothing to verify.
 func checkRecovered(t *testing.T, dir string, n int) {
 	t.Helper()
 	s := mustOpen(t, dir)
 	defer mustClose(t, s)
-	states, _ := s.Replicas()
-	if suspect := s.SuspectReplicas(); len(suspect) > 0 || len(states) != n {
-		t.Fatalf("got %d replicas and suspect %v, want %d and none", len(states), suspect, n)
+
+	checkNoSuspect(t, s, "after recovery")
+	states := mustReplicas(t, s)
+	if len(states) != n {
+		t.Fatalf("got %d replicas after recovery, want %d", len(states), n)
 	}
 	checkAllEntries(t, s, states)
 	if marker := files.Newest(dir, "*.unverified"); marker != "" {
@@ -49,14 +51,19 @@ func TestCrashRecoveryIgnoresCorruptDeletedEntry(t *testing.T) {
 			Checkpoint: &storage.Checkpoint{Position: start, Conf: &raftpb.ConfState{}},
 		}
 	}
+
 	for _, c := range []struct {
 		name     string
 		deletion storage.Append
 		replicas int
 	}{
-		{"removed replica", storage.Append{State: storage.State{RaftGroup: 7, Replica: 1}, Remove: true}, 2},
-		{"trimmed pack", trim(30), 3},
-		{"trimmed entry in a live pack", trim(15), 3},
+		{
+			name:     "removed replica",
+			deletion: storage.Append{State: storage.State{RaftGroup: 7, Replica: 1}, Remove: true},
+			replicas: 2,
+		},
+		{name: "trimmed pack", deletion: trim(30), replicas: 3},
+		{name: "trimmed entry in a live pack", deletion: trim(15), replicas: 3},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			dir := t.TempDir()
@@ -65,6 +72,7 @@ func TestCrashRecoveryIgnoresCorruptDeletedEntry(t *testing.T) {
 			mustWrite(t, s, c.deletion)
 			mustClose(t, s)
 			corruptEntries(t, valueLogFile(t, dir), crashEntry(1, 15))
+
 			for range 2 {
 				markCrashed(t, dir)
 				checkRecovered(t, dir, c.replicas)
@@ -79,6 +87,7 @@ func TestCrashRecoverySuspectsOnlyReplicaWithCorruptEntry(t *testing.T) {
 		dir := populatedDir(t)
 		corruptEntries(t, valueLogFile(t, dir), crashEntry(2, index))
 		markCrashed(t, dir)
+
 		checkOnlyReplica2Suspect(t, dir, "checksum")
 		checkRecovered(t, dir, 2)
 	}
@@ -95,9 +104,15 @@ func TestCrashRecoveryRemovesOnlyPreallocatedZeros(t *testing.T) {
 	if err := os.WriteFile(path, want, 0o600); err != nil {
 		t.Fatal(err)
 	}
+
 	markCrashed(t, dir)
 	checkRecovered(t, dir, 3)
-	if got, err := os.ReadFile(path); err != nil || !bytes.Equal(got, want) {
-		t.Errorf("got %d bytes, want the %d written bytes: %v", len(got), len(want), err)
+
+	got, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if !bytes.Equal(got, want) {
+		t.Errorf("the recovered value log %s", describeDifference(got, want))
 	}
 }

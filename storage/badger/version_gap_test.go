@@ -21,18 +21,20 @@ func dirWithRecordedGap(t *testing.T) (dir string) {
 	dir = populatedDir(t)
 	older := t.TempDir()
 	copyFiles(t, dir, older)
+
+	// Give the older copy the floor of three writes that it lacks.
 	s := mustOpen(t, dir)
 	for range 3 {
 		mustWrite(t, s, newLogGenerator(9, 8, 100).nextAppend(1))
 	}
 	mustClose(t, s)
 	copyFile(t, filepath.Join(dir, floorName), filepath.Join(older, floorName))
+
 	s = mustOpen(t, older)
 	defer mustClose(t, s)
-	if bad := s.SuspectReplicas(); len(bad) != 3 {
-		t.Fatalf("suspect %v, want all three", bad)
-	}
+	checkSuspect(t, s, "after the lost writes", 1, 2, 3)
 	mustWrite(t, s, newLogGenerator(10, 8, 100).nextAppend(1))
+
 	dir = t.TempDir()
 	for name, b := range readStoreFiles(t, s) {
 		if err := os.WriteFile(filepath.Join(dir, name), b, 0o600); err != nil {
@@ -60,11 +62,10 @@ func TestOpenAcceptsRecordedVersionGap(t *testing.T) {
 	longtest.Require(t)
 	s := mustOpen(t, dirWithRecordedGap(t))
 	defer mustClose(t, s)
-	if bad := s.SuspectReplicas(); len(bad) != 3 || bad[10] != nil {
-		t.Fatalf("suspect %v, want the three original replicas", bad)
-	}
-	if got, err := s.Entries(10, 11, 12, 1<<20); err != nil || len(got) != 1 {
-		t.Fatalf("new replica has %d entries, want 1: %v", len(got), err)
+
+	checkSuspect(t, s, "with a recorded gap", 1, 2, 3)
+	if got := mustRead(t, s, 10, 11, 12, 1<<20); len(got) != 1 {
+		t.Fatalf("new replica has %d entries, want 1", len(got))
 	}
 }
 
@@ -75,13 +76,18 @@ func TestOpenRejectsUnrecordedVersionGap(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(dir, "00000.mem"), make([]byte, 1<<10), 0o600); err != nil {
 		t.Fatal(err)
 	}
+
 	s, err := Open(testOptions(t, dir))
 	if err == nil {
 		mustClose(t, s)
 	}
-	if unreadable := (*storage.UnreadableError)(nil); !errors.As(err, &unreadable) ||
-		!strings.Contains(err.Error(), "preceding transactions") {
-		t.Fatalf("Open = %v, want a missing-transactions error", err)
+
+	var unreadable *storage.UnreadableError
+	if !errors.As(err, &unreadable) {
+		t.Fatalf("Open = %v, want UnreadableError", err)
+	}
+	if want := "preceding transactions"; !strings.Contains(err.Error(), want) {
+		t.Fatalf("Open = %q, want it to contain %q", err, want)
 	}
 }
 
@@ -89,6 +95,7 @@ func TestOpenRejectsUnrecordedVersionGap(t *testing.T) {
 func TestMaxCreatedReplicaSurvivesLostWrites(t *testing.T) {
 	dir, older := populatedDir(t), t.TempDir()
 	copyFiles(t, dir, older)
+
 	s := mustOpen(t, dir)
 	mustWrite(t, s, newLogGenerator(9, 8, 100).nextAppend(1))
 	if err := s.SetMaxCreatedReplica(9); err != nil {
@@ -96,12 +103,15 @@ func TestMaxCreatedReplicaSurvivesLostWrites(t *testing.T) {
 	}
 	mustClose(t, s)
 	copyFile(t, filepath.Join(dir, floorName), filepath.Join(older, floorName))
+
 	s = mustOpen(t, older)
 	defer mustClose(t, s)
-	states, err := s.Replicas()
-	if bad := s.SuspectReplicas(); err != nil || len(states) > 0 || len(bad) != 3 || bad[9] != nil ||
-		s.MaxCreatedReplica() != 9 {
-		t.Fatalf("got replicas %v, suspect %v, MaxCreatedReplica %d (%v); want none, 3 suspect and 9",
-			states, bad, s.MaxCreatedReplica(), err)
+
+	if states := mustReplicas(t, s); len(states) > 0 {
+		t.Errorf("got healthy replicas %v, want none", states)
+	}
+	checkSuspect(t, s, "after the lost writes", 1, 2, 3)
+	if got := s.MaxCreatedReplica(); got != 9 {
+		t.Errorf("MaxCreatedReplica = %d, want 9", got)
 	}
 }

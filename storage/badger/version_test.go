@@ -13,12 +13,14 @@ import (
 // reopen at its floor.
 func TestReclaimVersionSurvivesCompaction(t *testing.T) {
 	dir := t.TempDir()
-	l := newLogGenerator(1, 1<<40, 100)
+	l := newLogGenerator(1, retainAll, 100)
 	for range 4 { // create several tables to compact
 		s := mustOpen(t, dir)
 		mustWrite(t, s, l.nextAppend(2000))
 		mustClose(t, s)
 	}
+
+	// The last transactions only delete the trimmed entries.
 	s := mustOpen(t, dir)
 	l.retainEntries = 8
 	mustWrite(t, s, l.nextAppend(1))
@@ -26,6 +28,7 @@ func TestReclaimVersionSurvivesCompaction(t *testing.T) {
 	version := s.version
 	mustClose(t, s)
 
+	// Compact all tables, and discard the tombstones.
 	o := testOptions(t, dir)
 	o.setDefaults()
 	db, err := badger.OpenManaged(o.badgerOptions(&failStopLogger{log: o.Logger, fatal: o.Fatal}))
@@ -39,9 +42,10 @@ func TestReclaimVersionSurvivesCompaction(t *testing.T) {
 
 	s = mustOpen(t, dir)
 	defer mustClose(t, s)
-	if s.version < version || len(s.SuspectReplicas()) != 0 {
-		t.Fatalf("reopened at version %d, want at least %d; suspect: %v", s.version, version, s.SuspectReplicas())
+	if s.version < version {
+		t.Errorf("reopened at version %d, want at least %d", s.version, version)
 	}
+	checkNoSuspect(t, s, "after the compaction")
 }
 
 // Removing a replica a second time produces an empty write.
@@ -55,9 +59,11 @@ func TestEmptyWriteVersionSurvivesReopen(t *testing.T) {
 	mustWrite(t, s, remove)
 	version := s.version
 	mustClose(t, s)
+
 	s = mustOpen(t, dir)
 	defer mustClose(t, s)
-	if s.version != version || len(s.SuspectReplicas()) != 0 {
-		t.Fatalf("reopened at version %d, want %d; suspect: %v", s.version, version, s.SuspectReplicas())
+	if s.version != version {
+		t.Errorf("reopened at version %d, want %d", s.version, version)
 	}
+	checkNoSuspect(t, s, "after the empty write")
 }
