@@ -33,6 +33,33 @@ func TestOverloadDelaysOnlyProduceWithinBound(t *testing.T) {
 	}
 }
 
+// A delayed request receives no more bytes, but its client is not a slow sender.
+func TestOverloadDelayDoesNotDisconnectProducer(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const requestBytes = 1 << 20
+		server, err := Listen(Options{
+			Handler:           fakeHandler{echo},
+			InFlightBytes:     requestBytes,
+			SlowCheckInterval: maxOverloadDelay / 4,
+			Overloaded:        func() bool { return true },
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer server.Close()
+		s := pipeServer{server, t}
+
+		// The first request fills the budget, so the second checks for slow senders meanwhile.
+		delayed := s.dial()
+		delayed.send(encodeProduce(requestBytes))
+		go s.dial().Write(encodeProduce(requestBytes))
+
+		if _, err := delayed.Read(make([]byte, 1)); err != nil {
+			t.Errorf("read the response of the delayed request: got error %v, want none", err)
+		}
+	})
+}
+
 func TestSaturatedDiskPausesOnlyBulkPipelines(t *testing.T) {
 	for _, test := range []struct {
 		name                 string

@@ -240,6 +240,9 @@ func (c *conn) readAndDispatch(grant *requestGrant) (h protocol.Header, err erro
 		return h, err
 	}
 
+	// The server causes any further delay, so the client must no longer count as a slow sender.
+	grant.budget.endReceive(grant)
+
 	h, rest, _, err := protocol.ParseHeader(frame)
 	if err == nil {
 		err = c.checkRequestAllowed(h)
@@ -371,8 +374,6 @@ func (c *conn) onMemoryWait(waited time.Duration) {
 // dispatch decodes a request, queues its Pending and calls the handler. On error, nothing is
 // queued.
 func (c *conn) dispatch(h protocol.Header, rest []byte, grant *requestGrant, size int) error {
-	grant.budget.endReceive(grant)
-
 	p := NewPending()
 	p.conn = c
 	p.correlationID = h.CorrelationID
