@@ -2,7 +2,9 @@ package server
 
 import (
 	"testing"
+	"testing/synctest"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
 	"pgregory.net/rapid"
 
 	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
@@ -34,6 +36,32 @@ func TestRequestBudgetAllowsOneRequestOverLimit(t *testing.T) {
 	if b.inUse() != 0 {
 		t.Fatalf("got %d bytes in use, want 0", b.inUse())
 	}
+}
+
+// Complete requests can fill the budget for a long time, for example while they wait for a replica.
+// Overtaking does not apply to them, so heartbeats depend on the reserve.
+func TestReserveAdmitsHeartbeatToFullBudget(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const limit = 1 << 20
+		server, err := Listen(Options{Handler: fakeHandler{echo}, InFlightBytes: limit})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer server.Close()
+		s := pipeServer{server, t}
+		complete := &requestGrant{budget: s.budget}
+		complete.resize(limit)
+
+		// The clients do not read, so an admitted request retains its memory.
+		s.dial().send(encodeProduce(100))
+		s.dial().send(encode(kmsg.NewPtrHeartbeatRequest(), 0, 1))
+		synctest.Wait()
+
+		heartbeatBytes := len(encode(kmsg.NewPtrHeartbeatRequest(), 0, 1)) - sizePrefixBytes
+		if got := s.budget.inUse() - limit; got != int64(heartbeatBytes) {
+			t.Errorf("usage above the limit: got %d bytes, want only the heartbeat's %d", got, heartbeatBytes)
+		}
+	})
 }
 
 // Requests of random sizes acquire memory in random order, and some stall. Usage stays bounded, a
