@@ -1,4 +1,112 @@
 // Package server manages Kafka client connections. Each connection has a reader and a writer
-// goroutine, linked by a FIFO queue of pending responses. Node-wide budgets limit the memory of
-// in-flight requests and responses.
+// goroutine, linked by a FIFO queue of pending responses. Requests run concurrently, so clients
+// control how much work is in flight. The rules below bound its memory without letting some clients
+// stop the rest (ADR 21). Most of them pause the reader, so that TCP slows the client.
+//
+// # Terminology
+//
+//	tenant    the principal that is charged; its load is its usage plus 7/8 of all other usage
+//	budget    a node-wide memory limit, which applies to each tenant's load
+//	grant     the memory that one request or response holds in a budget
+//	Pending   a request's place in the response queue, and the owner of its grants
+//	backlog   finished responses that wait for an earlier response of their connection
+//	slot      the permission for one request to exceed a limit
+//
+// # Path of a request
+//
+//	reader    awaitCapacity       waits for the connection's own limits
+//	          reserveBacklog      waits for the backlog budget, if the request is pipelined
+//	          readFrame           acquires the request budget in steps, as the bytes arrive
+//	          delayIfOverloaded   delays Produce while the node lacks CPU time
+//	          dispatch            decodes the request, queues its Pending and calls the Handler
+//	handler   ReserveResponse     acquires the response budget before it reads records
+//	          Resolve             charges the backlog budget, if earlier responses are unsent
+//	writer    flush               sends the responses in order, then releases their grants
+//
+// Each rule is listed with the failure that it prevents, and a test that fails without it.
+//
+// # Rules for requests
+//
+//   - The request budget covers a request until both its response and its work have finished.
+//     Otherwise, concurrent uploads exhaust memory (TestAdmissionUnderAttack).
+//   - One partially received request may exceed the budget, in an over-limit slot. Otherwise, such
+//     requests fill it and wait for each other forever (TestLargeRequestsDoNotDeadlock).
+//   - A second slot serves another tenant, for requests of up to half of the budget. Otherwise, one
+//     tenant blocks the rest by stalling in the first (TestTenantIsolationOversizedRequest).
+//   - Small requests other than Produce have a reserve of 1/8. Otherwise, writes that wait for a
+//     commit block heartbeats (TestReserveAdmitsHeartbeatToFullBudget).
+//   - A request overtakes partially received requests of a larger size class. The classes end at
+//     64 KiB and 2 MiB. Without the first, slow batches block all clients
+//     (TestAdmissionUnderAttack). Without the second, one huge upload blocks ordinary producers
+//     (TestSmallRequestsOvertakePartialLargeRequest).
+//   - A class overtakes within an allowance of 1/8, and one request may exceed that in the class's
+//     slot. Without the allowance, one slow request blocks its class (TestAdmissionUnderAttack).
+//     Without the slot, the class deadlocks (TestRequestsOvertakeStalledLargerRequests).
+//   - While requests wait, slow senders are disconnected. Otherwise, they block their own and
+//     larger classes for as long as they send (TestSlowSenderDoesNotBlockClients).
+//
+// # Rules for responses
+//
+//   - The response budget grants a fetch at most a quarter of its free memory. Otherwise, clients
+//     that do not read exhaust memory (TestResponseBudgetBoundsUnreadResponses).
+//   - A connection builds fetch responses in request order. Otherwise, later responses take the
+//     memory that the first needs (TestResponsesBuiltInRequestOrder).
+//   - Above 1/8 of the budget, the pacer limits a response to one second of its client's reading,
+//     and the next is built only after the write. Without either rule, a few slow readers hold the
+//     whole budget (TestResponseSizeFollowsReadRate, TestResponseNotBuiltAheadUnderPressure).
+//   - Above half of the budget, writes time out sooner. Otherwise, stalled readers hold their
+//     grants six times as long (TestResponseTimeoutDependsOnRate).
+//   - The backlog budget stops pipelining when it is full. Otherwise, responses accumulate after
+//     long polls without bound (TestBacklogBoundedAcrossConnections).
+//   - A long poll is expedited if its backlog is needed or its reader stays paused. A paused reader
+//     cannot detect a disconnect, so a vanished client would otherwise hold memory until the
+//     timeout that it chose (TestBacklogReleasedAfterDisconnect).
+//
+// # Rules for connections and a busy node
+//
+//   - A connection has limits for its requests and its backlog, so that one pipeline cannot fill a
+//     budget (TestConnectionBytesLimitsOneClient, TestBacklogBoundedPerConnection).
+//   - Its request limit is lower while the disk is saturated or a replica is slow, because more
+//     records would only wait (TestSaturatedDiskPausesOnlyBulkPipelines,
+//     TestSlowReplicaDelaysOnlyItsProducers).
+//   - A disk backlog blocks all but the small requests that may use the reserve. The request budget
+//     does not cover the records that the node receives as a follower
+//     (TestTenantIsolationPendingWrites).
+//   - Under CPU overload, Produce is delayed, so that producers send larger batches. Memory limits
+//     alone admit enough small batches to delay Raft heartbeats (ADR 2,
+//     TestOverloadDelaysOnlyProduceWithinBound).
+//
+// # Why memory is bounded
+//
+// Every exception to the request budget is a fixed fraction of it or a single request. With a limit
+// of L, request buffers therefore take at most 8/7 of L and its reserve, two allowances of L/8, and
+// four slots: socket.request.max.bytes, L/2, 2 MiB and 64 KiB. An over-limit slot is freed only
+// when its memory is released or fits the limit, so the excess cannot accumulate.
+//
+// Fetch responses and the backlog take at most 8/7 of their budgets. These limits are soft: a
+// single batch can exceed its grant, and a response can exceed its backlog reservation. Each
+// connection also has small buffers, and the responses that it is writing or will write next.
+//
+// # Why clients make progress
+//
+// The budgets cannot wait for each other in a cycle. A request acquires them in the order of its
+// path, and the first request of a connection needs no backlog. The oldest response waits only for
+// the response budget, whose holders wait only for their own sockets. Within the request budget,
+// the slots let one partial request finish. Every wait thus ends at a handler or a client. Long
+// polls can be expedited, and a client must sustain a minimum rate or is disconnected.
+//
+// Waiters are not served in order, however, so attackers that keep reconnecting can delay the size
+// classes that they fill. A single hostile tenant delays other tenants only briefly, unless they
+// send requests that are too large for the second slot. Two tenants can occupy both slots.
+// TestAdmissionUnderAttack states the resulting time limits, and checks them together with the
+// memory bounds and the release of all resources.
+//
+// # Reading order
+//
+// Start with conn.go, read.go, request.go and write.go. Then, as needed:
+//
+//   - requests: request_budget.go, size_class.go, overload.go, http_memory.go
+//   - responses: response_budget.go, pacer.go, backlog.go, expedite.go
+//   - connection limits: server.go, eviction.go, tenant.go, listener_limits.go, descriptors.go
+//   - authentication, which has its own request budget: login.go, handshake.go, revocation.go
 package server
