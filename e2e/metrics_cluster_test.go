@@ -37,6 +37,7 @@ func (pm *partitionMetrics) nodesByLeaderCount(t *testing.T) []int32 {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	preferred := map[int32]int{}
 	all.EachPartition(func(p kadm.PartitionDetail) { preferred[p.Replicas[0]]++ })
 	return slices.SortedFunc(slices.Values([]int32{3, 2, 1}), func(a, b int32) int {
@@ -48,7 +49,7 @@ func (pm *partitionMetrics) nodesByLeaderCount(t *testing.T) []int32 {
 // the topic.
 func (pm *partitionMetrics) testStorageMetrics(t *testing.T) {
 	const sent, slack = 8 * 512 << 10, 128 << 10
-	live := func(n *cluster.Node, minBytes, maxBytes float64) {
+	waitLiveBytes := func(n *cluster.Node, minBytes, maxBytes float64) {
 		t.Helper()
 		polltest.Eventually(t, "live bytes at node "+nodeLabel(n), func(ctx context.Context) error {
 			m, err := n.Metrics(ctx)
@@ -56,37 +57,42 @@ func (pm *partitionMetrics) testStorageMetrics(t *testing.T) {
 				return err
 			}
 			if got := m.Value("troupe_storage_live_bytes"); got < minBytes || got > maxBytes {
-				return fmt.Errorf("%g, want from %g to %g", got, minBytes, maxBytes)
+				return fmt.Errorf("got %g, want from %g to %g", got, minBytes, maxBytes)
 			}
 			return nil
 		})
 	}
+
 	pm.c.CreateTopicAt("stored", pm.nodesByLeaderCount(t))
 	before := map[int32]cluster.Metrics{}
 	for _, n := range pm.c.Nodes {
 		before[n.ID] = pm.scrape(n)
 	}
+
 	cl := pm.c.Client(manualPartitioner(), kgo.ProducerBatchCompression(kgo.NoCompression()))
 	for range 8 {
 		produce(t, cl, &kgo.Record{Topic: "stored", Value: make([]byte, 512<<10)})
 	}
+
 	for _, n := range pm.c.Nodes {
 		baseline := before[n.ID].Value("troupe_storage_live_bytes")
-		live(n, baseline+sent, baseline+sent+slack)
+		waitLiveBytes(n, baseline+sent, baseline+sent+slack)
+
 		m := pm.scrape(n)
-		if disk := m.Value("troupe_storage_disk_bytes"); disk < baseline+sent ||
-			m.Value("troupe_storage_free_bytes") <= 0 {
-			t.Errorf("%g bytes of the disk are used at node %d and %g are free, %d were sent",
-				disk, n.ID, m.Value("troupe_storage_free_bytes"), sent)
+		if disk := m.Value("troupe_storage_disk_bytes"); disk < baseline+sent {
+			t.Errorf("node %d uses %g bytes of its disk, want at least %g", n.ID, disk, baseline+sent)
 		}
+		checkMetricPositive(t, m, n, "troupe_storage_free_bytes")
 	}
 	pm.checkCacheMetrics(t, cl)
+
+	// Deleting the topic returns the live bytes to their baseline.
 	if _, err := pm.c.Admin().DeleteTopics(polltest.Context(t), "stored"); err != nil {
 		t.Fatal(err)
 	}
 	for _, n := range pm.c.Nodes {
 		baseline := before[n.ID].Value("troupe_storage_live_bytes")
-		live(n, baseline-slack, baseline+slack)
+		waitLiveBytes(n, baseline-slack, baseline+slack)
 	}
 }
 
@@ -104,19 +110,35 @@ func (pm *partitionMetrics) checkCacheMetrics(t *testing.T, cl *kgo.Client) {
 		return after.Value(name, "source", "memory") - before.Value(name, "source", "memory"),
 			after.Value(name, "source", "store") - before.Value(name, "source", "store")
 	}
+
 	memory, store := read(0)
-	checkEqual(t, "the first record in memory", memory, 0)
-	checkEqual(t, "the first record in the store", store, 1)
-	polltest.Until(t, "a read of a new record before it expires from the cache", func() bool {
+	checkEqual(t, "reads of the first record from memory", memory, 0)
+	checkEqual(t, "reads of the first record from the store", store, 1)
+
+	// A record can expire from the cache before it is read, so each attempt produces another.
+	polltest.Eventually(t, "a new record is read from the cache", func(context.Context) error {
 		r := &kgo.Record{Topic: "stored", Value: make([]byte, size)}
 		produce(t, cl, r)
 		cached := pm.scrape(leader).Value("troupe_storage_cache_bytes")
 		memory, store := read(r.Offset)
-		return cached >= size && cached <= 4<<20 && memory == 1 && store == 0
+
+		switch {
+		case cached < size || cached > 4*mib:
+			return fmt.Errorf("got %g cached bytes, want from %d to %d", cached, size, 4*mib)
+		case memory != 1:
+			return fmt.Errorf("got %g reads from memory, want 1", memory)
+		case store != 0:
+			return fmt.Errorf("got %g reads from the store, want 0", store)
+		}
+		return nil
 	})
+
 	for _, n := range pm.c.Nodes {
-		polltest.Until(t, "the cache of node "+nodeLabel(n)+" to expire", func() bool {
-			return pm.scrape(n).Value("troupe_storage_cache_bytes") < size
+		polltest.Eventually(t, "the cache of node "+nodeLabel(n)+" expires", func(context.Context) error {
+			if got := pm.scrape(n).Value("troupe_storage_cache_bytes"); got >= size {
+				return fmt.Errorf("got %g cached bytes, want less than %d", got, size)
+			}
+			return nil
 		})
 	}
 }
@@ -128,6 +150,7 @@ func (pm *partitionMetrics) fetchBatch(t *testing.T, n *cluster.Node, topic stri
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	p := kmsg.NewFetchRequestTopicPartition()
 	p.FetchOffset, p.PartitionMaxBytes = offset, 1
 	reqTopic := kmsg.NewFetchRequestTopic()
@@ -138,8 +161,13 @@ func (pm *partitionMetrics) fetchBatch(t *testing.T, n *cluster.Node, topic stri
 	if err != nil {
 		t.Fatal(err)
 	}
-	if r := resp.Topics[0].Partitions[0]; r.ErrorCode != 0 || len(r.RecordBatches) < size {
-		t.Fatalf("offset %d: error %d and %d bytes", offset, r.ErrorCode, len(r.RecordBatches))
+
+	got := resp.Topics[0].Partitions[0]
+	if got.ErrorCode != 0 {
+		t.Fatalf("fetch at offset %d: got error code %d, want 0", offset, got.ErrorCode)
+	}
+	if len(got.RecordBatches) < size {
+		t.Fatalf("fetch at offset %d: got %d bytes, want at least %d", offset, len(got.RecordBatches), size)
 	}
 }
 
@@ -150,14 +178,16 @@ func (pm *partitionMetrics) testReassignmentMetrics(t *testing.T) {
 	pm.c.CreateTopicAt("moved", at[:2])
 	leader, removed, added := pm.c.Node(at[0]), pm.c.Node(at[1]), pm.c.Node(at[2])
 	m := newPartitionMetrics(t, pm.c, "moved")
-	m.waitValue(leader, 1, "troupe_raft_node_state", "node_id", nodeLabel(leader))
+	m.waitValue(leader, leaderStateValue, "troupe_raft_node_state", "node_id", nodeLabel(leader))
 	checkEqual(t, "initial configuration changes", m.value(leader, "troupe_raft_config_changes_total"), 0)
+
 	var req kadm.AlterPartitionAssignmentsReq
 	req.Assign("moved", 0, []int32{leader.ID, added.ID})
 	resp, err := pm.c.Admin().AlterPartitionAssignments(polltest.Context(t), req)
 	if err = errors.Join(err, resp.Error()); err != nil {
 		t.Fatal(err)
 	}
+
 	polltest.Eventually(t, "the replaced replica is removed", func(ctx context.Context) error {
 		at, err := removed.Metrics(ctx)
 		if err == nil && at.Has("troupe_raft_cluster_size", m.labels...) {
@@ -165,8 +195,9 @@ func (pm *partitionMetrics) testReassignmentMetrics(t *testing.T) {
 		}
 		return err
 	})
+
 	// The learner has been promoted to follower.
-	m.waitValue(added, 3, "troupe_raft_node_state", "node_id", nodeLabel(added))
+	m.waitValue(added, followerStateValue, "troupe_raft_node_state", "node_id", nodeLabel(added))
 	m.waitValue(leader, 3, "troupe_raft_config_changes_total")
 	for _, n := range []*cluster.Node{leader, added} {
 		m.waitValue(n, 2, "troupe_raft_cluster_size")
@@ -180,10 +211,8 @@ func (pm *partitionMetrics) testReassignmentMetrics(t *testing.T) {
 func (pm *partitionMetrics) testRPCTimeoutMetrics(t *testing.T) {
 	paused := pm.c.Controller()
 	caller, other := pm.c.Node(paused.ID%3+1), pm.c.Node((paused.ID+1)%3+1)
-	valueOf := func(m cluster.Metrics, name string, n *cluster.Node) float64 {
-		return m.Value(name, "rpc_type", "submit", "target_node", nodeLabel(n))
-	}
 	before := pm.scrape(caller)
+
 	paused.Pause()
 	reqTopic := kmsg.NewCreateTopicsRequestTopic()
 	reqTopic.Topic, reqTopic.NumPartitions, reqTopic.ReplicationFactor = "unanswered", 1, 2
@@ -197,12 +226,15 @@ func (pm *partitionMetrics) testRPCTimeoutMetrics(t *testing.T) {
 	}
 	after := pm.scrape(caller)
 	paused.Resume()
-	checkEqual(t, "calls",
-		valueOf(after, "troupe_raft_rpc_calls_total", paused)-valueOf(before, "troupe_raft_rpc_calls_total", paused), 1)
-	checkEqual(t, "errors", valueOf(after, "troupe_raft_rpc_errors_total", paused)-valueOf(before,
-		"troupe_raft_rpc_errors_total", paused), 1)
-	checkEqual(t, "errors for the third node",
-		valueOf(after, "troupe_raft_rpc_errors_total", other)-valueOf(before, "troupe_raft_rpc_errors_total", other), 0)
+
+	increase := func(name string, target *cluster.Node) float64 {
+		labels := []string{"rpc_type", "submit", "target_node", nodeLabel(target)}
+		return after.Value(name, labels...) - before.Value(name, labels...)
+	}
+	checkEqual(t, "calls to the paused node", increase("troupe_raft_rpc_calls_total", paused), 1)
+	checkEqual(t, "errors for the paused node", increase("troupe_raft_rpc_errors_total", paused), 1)
+	checkEqual(t, "errors for the third node", increase("troupe_raft_rpc_errors_total", other), 0)
+
 	pm.c.WaitReady()
 	pm.c.WaitInSync(pm.topic)
 }
@@ -221,6 +253,7 @@ func TestMetricsOfThreeThousandPartitions(t *testing.T) {
 func testScrapeAtScale(t *testing.T, nodes int) {
 	c := startCluster(t, nodes, cluster.NoVerify())
 	skipUnlessTroupe(t, c)
+
 	begin := time.Now()
 	for i := range 30 {
 		topic := fmt.Sprintf("many-%d", i)
@@ -233,6 +266,7 @@ func testScrapeAtScale(t *testing.T, nodes int) {
 			return err
 		})
 	}
+
 	polltest.Within(t, 2*polltest.HangTimeout, "every partition has its leader and followers",
 		func(ctx context.Context) error {
 			leaders, followers := 0.0, 0.0
@@ -241,15 +275,21 @@ func testScrapeAtScale(t *testing.T, nodes int) {
 				if err != nil {
 					return err
 				}
-				leaders, followers =
-					leaders+m.Value("troupe_raft_leader_count"), followers+m.Value("troupe_raft_follower_count")
+				leaders += m.Value("troupe_raft_leader_count")
+				followers += m.Value("troupe_raft_follower_count")
 			}
-			if leaders != 3001 || followers != 3001*float64(nodes-1) { // including the metadata Raft group
-				return fmt.Errorf("%g leaders and %g followers", leaders, followers)
+
+			const raftGroups = 3001 // including the metadata Raft group
+			if leaders != raftGroups {
+				return fmt.Errorf("got %g leaders, want %d", leaders, raftGroups)
+			}
+			if want := raftGroups * float64(nodes-1); followers != want {
+				return fmt.Errorf("got %g followers, want %g", followers, want)
 			}
 			return nil
 		})
 	t.Logf("3,000 partitions with %d replicas were led after %s", nodes, time.Since(begin))
+
 	for _, n := range c.Nodes {
 		fastest := time.Hour // Use the best of five to reduce noise from other processes.
 		for range 5 {
@@ -260,7 +300,9 @@ func testScrapeAtScale(t *testing.T, nodes int) {
 				t.Fatal(err)
 			}
 			t.Logf("node %d: %d bytes in %s", n.ID, len(text), took)
-			if fastest = min(fastest, took); len(text) > 5<<20 {
+			fastest = min(fastest, took)
+
+			if len(text) > 5*mib {
 				t.Errorf("node %d: /metrics is %d bytes, want at most 5 MiB", n.ID, len(text))
 			}
 		}
