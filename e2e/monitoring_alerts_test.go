@@ -62,23 +62,52 @@ var node3DownAlerts = []string{"TroupeNodeDown node-down 3"}
 
 var alertFaults = []alertFault{
 	// Clients retry these faults, and the cluster remains healthy.
-	{"slow and dropped responses", []string{"/slow?node=3&by=300ms", "/drop?node=all&api=Produce&next=2&what=response"},
-		[]string{"/slow?node=3&by=0s"}, nil},
-	{"leadership transfer", []string{"/leader?topic=orders&partition=0&node=2"}, []string{"/reset"}, nil},
-	{"full disk", []string{"/disk?node=3&full=true"}, []string{"/disk?node=3&full=false"},
-		[]string{"TroupeProblemCritical disk-low 3"}},
-	{"kill", []string{"/kill?node=3"}, []string{"/restart?node=3"}, node3DownAlerts},
-	{"stop", []string{"/stop?node=3"}, []string{"/restart?node=3"}, node3DownAlerts},
-	{"pause", []string{"/pause?node=3"}, []string{"/resume?node=3"}, node3DownAlerts},
-	{"isolate", []string{"/isolate?node=3"}, []string{"/heal?node=all"}, node3DownAlerts},
-	{"broken link of the metadata leader", []string{"/partition?node=LEADER&from=NEXT"}, []string{"/heal?node=all"},
-		[]string{nodeDownAlert}},
-	{"broken link of followers", []string{"/partition?node=NEXT&from=PREVIOUS"}, []string{"/heal?node=all"},
-		[]string{"TroupeProblemWarning node-impaired"}},
-	{"lost quorum", []string{"/kill?node=2", "/kill?node=3"}, []string{"/restart?node=2", "/restart?node=3"}, []string{
-		"TroupeProblemCritical node-down 2", "TroupeNodeDown node-down 3",
-	}},
-	{"all nodes down", []string{"/kill?node=all"}, []string{"/restart?node=all"}, []string{unreachableAlert}},
+	{
+		name:   "slow and dropped responses",
+		inject: []string{"/slow?node=3&by=300ms", "/drop?node=all&api=Produce&next=2&what=response"},
+		repair: []string{"/slow?node=3&by=0s"},
+	},
+	{
+		name:   "leadership transfer",
+		inject: []string{"/leader?topic=orders&partition=0&node=2"},
+		repair: []string{"/reset"},
+	},
+
+	// These faults make the cluster unhealthy.
+	{
+		name:   "full disk",
+		inject: []string{"/disk?node=3&full=true"},
+		repair: []string{"/disk?node=3&full=false"},
+		alerts: []string{"TroupeProblemCritical disk-low 3"},
+	},
+	{name: "kill", inject: []string{"/kill?node=3"}, repair: []string{"/restart?node=3"}, alerts: node3DownAlerts},
+	{name: "stop", inject: []string{"/stop?node=3"}, repair: []string{"/restart?node=3"}, alerts: node3DownAlerts},
+	{name: "pause", inject: []string{"/pause?node=3"}, repair: []string{"/resume?node=3"}, alerts: node3DownAlerts},
+	{name: "isolate", inject: []string{"/isolate?node=3"}, repair: []string{"/heal?node=all"}, alerts: node3DownAlerts},
+	{
+		name:   "broken link of the metadata leader",
+		inject: []string{"/partition?node=LEADER&from=NEXT"},
+		repair: []string{"/heal?node=all"},
+		alerts: []string{nodeDownAlert},
+	},
+	{
+		name:   "broken link of followers",
+		inject: []string{"/partition?node=NEXT&from=PREVIOUS"},
+		repair: []string{"/heal?node=all"},
+		alerts: []string{"TroupeProblemWarning node-impaired"},
+	},
+	{
+		name:   "lost quorum",
+		inject: []string{"/kill?node=2", "/kill?node=3"},
+		repair: []string{"/restart?node=2", "/restart?node=3"},
+		alerts: []string{"TroupeProblemCritical node-down 2", "TroupeNodeDown node-down 3"},
+	},
+	{
+		name:   "all nodes down",
+		inject: []string{"/kill?node=all"},
+		repair: []string{"/restart?node=all"},
+		alerts: []string{unreachableAlert},
+	},
 }
 
 // Each fault fires its alerts with scraped and with pushed metrics. The alerts agree with
@@ -89,11 +118,14 @@ func TestObserveFaultAlerts(t *testing.T) {
 	exportTelemetry(t, receiver)
 	c := startDevCluster(t, "--topic=orders:3", "--registry=false")
 	checkFaultCoverage(t, c)
+
 	var targets []string
 	for _, n := range c.Nodes {
 		targets = append(targets, strings.TrimPrefix(n.HTTP, "http://"))
 	}
 	servers := startPrometheusPair(t, shortenedRules(t), exporter, targets)
+
+	// Each check also produces, so that the faults affect requests.
 	producer := c.client(manualPartitioner())
 	agree := func(firing, cleared []string) func(context.Context) error {
 		return paced(func(ctx context.Context) error {
@@ -105,6 +137,7 @@ func TestObserveFaultAlerts(t *testing.T) {
 	}
 	awaitData(t, servers, map[string]string{"assessment": "troupe:cluster_problems:max"})
 	polltest.Within(t, alertTimeout, "the cluster is healthy", agree(nil, nil))
+
 	for _, f := range alertFaults {
 		t.Run(f.name, func(t *testing.T) {
 			status, err := readLeaderStatus(timeoutContext(t, time.Minute), targets)
@@ -114,6 +147,7 @@ func TestObserveFaultAlerts(t *testing.T) {
 			id := status.MetadataLeader
 			roles := strings.NewReplacer(
 				"LEADER", fmt.Sprint(id), "NEXT", fmt.Sprint(id%3+1), "PREVIOUS", fmt.Sprint((id+1)%3+1))
+
 			api := &devCluster{T: t, Faults: c.Faults}
 			apply := func(paths, firing, cleared []string) {
 				start := time.Now()
@@ -123,6 +157,7 @@ func TestObserveFaultAlerts(t *testing.T) {
 				polltest.Within(t, alertTimeout, fmt.Sprint("after ", paths), agree(firing, cleared))
 				t.Logf("alerts and status agree %s after %s", time.Since(start).Round(time.Second), paths)
 			}
+
 			defer apply(f.repair, nil, f.alerts)
 			apply(f.inject, f.alerts, nil)
 			if f.alerts == nil {
@@ -140,6 +175,7 @@ func checkFaultCoverage(t *testing.T, c *devCluster) {
 	if len(endpoints) == 0 {
 		t.Fatalf("the fault API lists no endpoints: %v", err)
 	}
+
 	for _, endpoint := range endpoints {
 		if !strings.Contains(fmt.Sprint(alertFaults), endpoint) {
 			t.Errorf("alertFaults has no case for %s", endpoint)
@@ -155,27 +191,34 @@ func checkAlerts(ctx context.Context, servers map[string]*prometheus, nodes, fir
 		return fmt.Errorf("cluster status returned error %v, but the expected alerts are %q", err, firing)
 	}
 	if status.Healthy != (firing == nil) {
-		return fmt.Errorf("status is healthy=%t with problems %+v", status.Healthy, status.Problems)
+		return fmt.Errorf("got healthy=%t, want %t; problems: %+v", status.Healthy, firing == nil, status.Problems)
 	}
+
 	wantKinds := map[string]bool{}
 	for i, problem := range status.Problems {
 		if problem.RootCauseIndex == i {
 			wantKinds[problem.Kind] = true
 		}
 	}
+
 	for path, p := range servers {
 		alerts, err := p.series(ctx, firingAlerts)
 		if err != nil {
 			return err
 		}
+
 		names, kinds := map[string]bool{}, map[string]bool{}
 		for _, labels := range alerts {
 			name := alertName(labels)
 			isPrefix := func(prefix string) bool { return strings.HasPrefix(name, prefix) }
 			expected := slices.IndexFunc(firing, isPrefix)
-			if slices.ContainsFunc(cleared, isPrefix) || labels["severity"] == "critical" && expected < 0 {
-				return fmt.Errorf("%s: unexpected alert %s; status reports %v", path, name, wantKinds)
+			if slices.ContainsFunc(cleared, isPrefix) {
+				return fmt.Errorf("%s: alert %s still fires, want it cleared; status reports %v", path, name, wantKinds)
 			}
+			if labels["severity"] == "critical" && expected < 0 {
+				return fmt.Errorf("%s: unexpected critical alert %s; status reports %v", path, name, wantKinds)
+			}
+
 			names[name] = true
 			if expected >= 0 {
 				names[firing[expected]] = true
@@ -184,8 +227,14 @@ func checkAlerts(ctx context.Context, servers map[string]*prometheus, nodes, fir
 				kinds[kind] = true
 			}
 		}
-		if !maps.Equal(kinds, wantKinds) || slices.ContainsFunc(firing, func(n string) bool { return !names[n] }) {
-			return fmt.Errorf("%s: got alerts %v, want %q and the kinds %v", path, names, firing, wantKinds)
+
+		for _, want := range firing {
+			if !names[want] {
+				return fmt.Errorf("%s: got alerts %v, want %q among them", path, names, want)
+			}
+		}
+		if !maps.Equal(kinds, wantKinds) {
+			return fmt.Errorf("%s: got alerts %v of kinds %v, want the kinds %v", path, names, kinds, wantKinds)
 		}
 	}
 	return nil
@@ -206,6 +255,7 @@ func runClusterStatus(ctx context.Context, address string) (status adminapi.Clus
 	if err != nil {
 		return status, err
 	}
+
 	// The command also fails if it prints the status of an unhealthy cluster.
 	out, err := exec.CommandContext(ctx, bin, "cluster", "status", "--json", "--address="+address).Output()
 	if json.Unmarshal(out, &status) != nil || status.ClusterID == "" {
@@ -221,6 +271,7 @@ func TestObserveHealthyTraffic(t *testing.T) {
 	const lagThreshold, lagDuration = 10 * time.Minute, 5 * time.Minute
 	const lagAlert = "TroupeConsumerLagHigh stopped"
 	duration := max(*healthyDuration, lagDuration)
+
 	receiver, exporter, _ := startCollector(t)
 	exportTelemetry(t, receiver)
 	c := cluster.Start(t, 3, cluster.Set("transaction.state.log.num.partitions", "3"))
@@ -232,6 +283,7 @@ func TestObserveHealthyTraffic(t *testing.T) {
 	servers := startPrometheusPair(t, rules, exporter, targets)
 	c.CreateTopic("orders", 1, 3)
 	c.CreateTopic("copies", 3, 3)
+
 	start := time.Now()
 	// A short run backdates the unconsumed record, so that the alert is due at its end.
 	stopConsumer(t, c, "orders", "stopped", start.Add(min(0, duration-lagThreshold-lagDuration)))
@@ -245,13 +297,17 @@ func TestObserveHealthyTraffic(t *testing.T) {
 	noCriticalAlert := paced(func(ctx context.Context) error {
 		for path, p := range servers {
 			names, err := pastAlerts(ctx, p, `alertstate="firing", severity="critical"`)
-			if err != nil || len(names) > 0 {
-				return fmt.Errorf("%s: got alerts %q and error %v", path, names, err)
+			if err != nil {
+				return fmt.Errorf("%s: query the past alerts: %w", path, err)
+			}
+			if len(names) > 0 {
+				return fmt.Errorf("%s: got critical alerts %q, want none", path, names)
 			}
 		}
 		return nil
 	})
 	awaitData(t, servers, map[string]string{"assessment": "troupe:cluster_problems:max"})
+
 	// The restarts occur while the lag alert is pending, and early enough to fire a critical alert.
 	const rounds, firstRestart = 30, 21
 	for round := range rounds {
@@ -262,9 +318,11 @@ func TestObserveHealthyTraffic(t *testing.T) {
 		}
 		copiers.Wait(1, alertTimeout)
 		consumeAndCommit(t, member)
+
 		end := start.Add(duration * time.Duration(round+1) / rounds)
 		polltest.Consistently(t, time.Until(end), "no critical alert fires", noCriticalAlert)
 		member.Close()
+
 		if average, err := os.ReadFile("/proc/loadavg"); err == nil {
 			t.Logf("%s: load average %s", time.Since(start).Round(time.Second), strings.Fields(string(average))[0])
 		}
@@ -272,6 +330,7 @@ func TestObserveHealthyTraffic(t *testing.T) {
 
 	awaitData(t, servers, map[string]string{lagAlert: `ALERTS{alertstate="firing", group="stopped"}`})
 	t.Logf("%s fired within %s", lagAlert, time.Since(start).Round(time.Second))
+
 	ctx := timeoutContext(t, time.Minute)
 	if err := noCriticalAlert(ctx); err != nil {
 		t.Error(err)
@@ -283,9 +342,11 @@ func TestObserveHealthyTraffic(t *testing.T) {
 		if !slices.Equal(fired, []string{lagAlert}) {
 			t.Errorf("%s: got alerts %q and error %v, want only %s", path, fired, err, lagAlert)
 		}
+
 		pending, err := pastAlerts(ctx, p, `alertstate="pending"`)
 		t.Logf("%s: alerts that were pending: %q (error %v)", path, pending, err)
 	}
+
 	producers.StopClean(time.Minute)
 	t.Logf("%d records and %d transactions", producers.Completed(), len(copiers.Stop()))
 }
@@ -305,9 +366,11 @@ func stopConsumer(t *testing.T, c *cluster.Cluster, topic, group string, timesta
 	t.Helper()
 	producer := c.Client()
 	produce(t, producer, &kgo.Record{Topic: topic, Timestamp: timestamp})
+
 	member := c.Client(kgo.ConsumerGroup(group), kgo.ConsumeTopics(topic))
 	consumeAndCommit(t, member)
 	member.Close()
+
 	produce(t, producer, &kgo.Record{Topic: topic, Timestamp: timestamp})
 }
 

@@ -37,6 +37,7 @@ func startLauncher(t *testing.T, basePort int, devArgs ...string) launcher {
 		t.Fatal(err)
 	}
 	writeScript(t, filepath.Join(dir, ".ci", "observe-tools"), `echo "build requested: $*." >&2; exit 1`)
+
 	cmd := exec.Command(toolPath(t, "observe"), append([]string{
 		"-troupe", bin, "--", "--base-port", fmt.Sprint(basePort), "--set=offsets.topic.num.partitions=3",
 		"--set=transaction.state.log.num.partitions=3", "--set=share.coordinator.state.topic.num.partitions=3",
@@ -85,6 +86,7 @@ func (l launcher) waitStopped(code int, output ...string) {
 	for _, text := range output {
 		l.waitOutputWithin(text, time.Second)
 	}
+
 	polltest.Within(l.t, time.Minute, "all descendants exit", func(context.Context) error {
 		pgrep := exec.Command("pgrep", "-a", "--runstates=D,R,S,T", "--session", fmt.Sprint(l.cmd.Process.Pid))
 		if out, err := pgrep.Output(); pgrep.ProcessState.ExitCode() != 1 { // 1 means no match
@@ -117,12 +119,17 @@ func checkLauncherDashboards(t *testing.T, pipelineQuery string) {
 	if busy, err := net.Listen("tcp", "127.0.0.1:9090"); err == nil { // otherwise, it is already in use
 		defer busy.Close()
 	}
+
 	l := startLauncher(t, cluster.FreeRange(t, 10), "--nodes=1")
 	l.waitOutputWithin("Ctrl-C", launcherTimeout)
+
 	urls := regexp.MustCompile(`http://\S+`).FindAllString(l.output(), -1)
 	port := regexp.MustCompile(`Port 9090 is in use; using port (\d+)`).FindStringSubmatch(l.output())
-	if len(urls) != 1 || port == nil {
-		t.Fatal("want exactly one URL and a replacement for port 9090")
+	if len(urls) != 1 {
+		t.Fatalf("the launcher printed the URLs %q, want exactly one", urls)
+	}
+	if port == nil {
+		t.Fatalf("the launcher printed no replacement for port 9090:\n%s", l.output())
 	}
 
 	server := &prometheus{"127.0.0.1:" + port[1]}
@@ -138,13 +145,17 @@ func checkLauncherDashboards(t *testing.T, pipelineQuery string) {
 	awaitData(t, map[string]*prometheus{"metric names": server}, scrapedMetricQueries(t, nodeURL))
 
 	page, err := fetchBody(timeoutContext(t, time.Minute), urls[0])
+	if err != nil {
+		t.Errorf("read the list of dashboards: %v", err)
+	}
 	boards := map[string]bool{}
 	for _, m := range regexp.MustCompile(`href="[./]+dashboards/([\w-]+)`).FindAllSubmatch(page, -1) {
 		boards[string(m[1])] = true
 	}
-	if err != nil || len(boards) != 9 {
-		t.Errorf("got links to the dashboards %v and error %v, want nine links", boards, err)
+	if len(boards) != 9 {
+		t.Errorf("got links to %d dashboards, want 9: %v", len(boards), boards)
 	}
+
 	_ = l.cmd.Process.Signal(os.Interrupt)
 	l.waitStopped(0)
 }
@@ -169,15 +180,19 @@ func scrapedMetricQueries(t *testing.T, nodeURL string) map[string]string {
 	return queries
 }
 
+// A launcher that cannot continue reports the cause and leaves no process running. The build script
+// always fails here, so a request to build a tool also ends the launcher.
 func TestObserveLauncherFailures(t *testing.T) {
 	t.Run("old Prometheus is replaced", func(t *testing.T) {
 		writeScript(t, filepath.Join(installPrometheus(t), "prometheus"), "echo prometheus, version 2.39.1")
 		startLauncher(t, 0).waitStopped(1, "version 2.39 is older than 2.40", "build requested: prometheus.")
 	})
+
 	t.Run("old Prometheus without a version is replaced", func(t *testing.T) {
 		writeScript(t, filepath.Join(installPrometheus(t), "prometheus"), "echo prometheus, version")
 		startLauncher(t, 0).waitStopped(1, "does not report its version", "build requested: prometheus.")
 	})
+
 	for name, value := range map[string]string{"COLLECTOR": "build", "ZIPKIN_URL": "http://127.0.0.1:9411"} {
 		t.Run(name+" requests a Collector", func(t *testing.T) {
 			installPrometheus(t)
@@ -185,12 +200,14 @@ func TestObserveLauncherFailures(t *testing.T) {
 			startLauncher(t, 0).waitStopped(1, "build requested: collector.")
 		})
 	}
+
 	t.Run("selected Collector is not replaced", func(t *testing.T) {
 		path := filepath.Join(installPrometheus(t), "custom")
 		writeScript(t, path, "echo unknown exporter; exit 1")
 		t.Setenv("COLLECTOR", path)
 		startLauncher(t, 0).waitStopped(1, "cannot use COLLECTOR="+path, "unknown exporter")
 	})
+
 	t.Run("Kafka port is in use", func(t *testing.T) {
 		installPrometheus(t)
 		port := cluster.FreeRange(t, 30)
@@ -199,23 +216,28 @@ func TestObserveLauncherFailures(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer busy.Close()
+
 		startLauncher(t, port).waitStopped(1, fmt.Sprintf("port %d for node 1 is unavailable", port))
 	})
+
 	t.Run("old Prometheus cannot scrape a secured cluster", func(t *testing.T) {
 		writeScript(t, filepath.Join(installPrometheus(t), "prometheus"), asPrometheus2)
 		startLauncher(t, cluster.FreeRange(t, 10), "--nodes=1", "--sasl").
 			waitStopped(1, "401 Unauthorized", "for a secured cluster, set PROMETHEUS=build")
 	})
+
 	t.Run("Prometheus fails", func(t *testing.T) {
 		writeScript(t, filepath.Join(installPrometheus(t), "prometheus"), asPrometheus2+"echo corrupt WAL >&2; exit 3")
 		startLauncher(t, cluster.FreeRange(t, 10), "--nodes=1").
 			waitStopped(1, "prometheus exited unexpectedly (exit status 3)", "corrupt WAL")
 	})
+
 	for signal, code := range map[syscall.Signal]int{syscall.SIGHUP: 0, syscall.SIGKILL: -1} {
 		t.Run(signal.String(), func(t *testing.T) {
 			installPrometheus(t)
 			l := startLauncher(t, cluster.FreeRange(t, 10), "--nodes=1")
 			l.waitOutputWithin("Waiting for the first metrics", launcherTimeout)
+
 			_ = l.cmd.Process.Signal(signal)
 			l.waitStopped(code)
 		})

@@ -39,6 +39,7 @@ func readDeployFile(t *testing.T, name string) (path, text string) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	path = filepath.Join(root, "deploy", "observability", name)
 	b, err := os.ReadFile(path)
 	if err != nil {
@@ -69,6 +70,7 @@ func startBackground(t *testing.T, dir, name string, args ...string) (log string
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	c := exec.Command(name, args...)
 	c.Stdout, c.Stderr = f, f
 	if err := c.Start(); err != nil {
@@ -95,6 +97,7 @@ func startCollector(t *testing.T) (receiver, exporter, log string) {
 	for i, name := range []string{"OTLP_HTTP_PORT", "EXPORTER_PORT", "OTLP_GRPC_PORT"} {
 		t.Setenv(name, fmt.Sprint(port+i))
 	}
+
 	config, _ := readDeployFile(t, "collector.yaml")
 	log = startBackground(t, t.TempDir(), toolPath(t, "collector"), "--config", config)
 	return fmt.Sprint("127.0.0.1:", port), fmt.Sprint("127.0.0.1:", port+1), log
@@ -116,6 +119,7 @@ func shortenedRules(t *testing.T) string {
 	_, text := readDeployFile(t, "rules.yml")
 	text = regexp.MustCompile(`\bfor: \w+`).ReplaceAllString(text, "for: "+shortenedDuration.String())
 	text = regexp.MustCompile(`(last_over_time\([^\[]+)\[1m\]`).ReplaceAllString(text, "$1[18s]")
+
 	path := filepath.Join(t.TempDir(), "rules.yml")
 	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
@@ -140,6 +144,7 @@ type prometheus struct{ address string }
 // scrape interval, which limits the scrape timeout, so that scrapes succeed on a loaded machine.
 func startPrometheus(t *testing.T, configName, rules string, targets ...string) *prometheus {
 	t.Helper()
+
 	dir := t.TempDir()
 	_, config := readDeployFile(t, configName)
 	config = regexp.MustCompile(`targets: \[.*\]`).ReplaceAllString(config,
@@ -149,6 +154,7 @@ func startPrometheus(t *testing.T, configName, rules string, targets ...string) 
 	if err := os.WriteFile(file, []byte(config), 0o600); err != nil {
 		t.Fatal(err)
 	}
+
 	for _, check := range [][]string{{"check", "config", file}, {"check", "rules", rules}} {
 		out, err := exec.Command(toolPath(t, "promtool"), check...).CombinedOutput()
 		if err != nil {
@@ -156,6 +162,7 @@ func startPrometheus(t *testing.T, configName, rules string, targets ...string) 
 		}
 		t.Logf("promtool %s: %s", strings.Join(check[:2], " "), strings.TrimSpace(string(out)))
 	}
+
 	p := &prometheus{freeAddress(t)}
 	startBackground(t, dir, toolPath(t, "prometheus"), "--config.file="+file,
 		"--storage.tsdb.path="+filepath.Join(dir, "tsdb"), "--web.listen-address="+p.address)
@@ -180,6 +187,7 @@ func fetchBody(ctx context.Context, url string) ([]byte, error) {
 		return nil, err
 	}
 	defer resp.Body.Close()
+
 	body, err := io.ReadAll(resp.Body)
 	if resp.StatusCode != http.StatusOK {
 		return nil, fmt.Errorf("GET %s: %s: %.300s", url, resp.Status, body)
@@ -193,6 +201,7 @@ func (p *prometheus) series(ctx context.Context, expr string) (labels []map[stri
 	if err != nil {
 		return nil, err
 	}
+
 	var body struct {
 		Data struct {
 			Result []struct {
@@ -202,6 +211,7 @@ func (p *prometheus) series(ctx context.Context, expr string) (labels []map[stri
 		}
 	}
 	err = json.Unmarshal(text, &body)
+
 	for _, series := range body.Data.Result {
 		if series.Value[1] != "NaN" {
 			labels = append(labels, series.Metric)
@@ -230,14 +240,25 @@ func paced(check func(context.Context) error) func(context.Context) error {
 func shippedQueries(t *testing.T, clusterID string) map[string]string {
 	t.Helper()
 	all := map[string]string{}
+	addDashboardQueries(t, all, clusterID)
+	addRuleQueries(t, all)
+	return all
+}
+
+// addDashboardQueries adds the expressions of the shipped panels and variables to all.
+func addDashboardQueries(t *testing.T, all map[string]string, clusterID string) {
+	t.Helper()
+
 	dir, _ := readDeployFile(t, "rules.yml")
 	files, _ := filepath.Glob(filepath.Join(filepath.Dir(dir), "dashboards", "*.json"))
 	if len(files) != 9 {
-		t.Fatalf("%d dashboards, want 9", len(files))
+		t.Fatalf("got %d dashboards, want 9", len(files))
 	}
+
 	values := regexp.MustCompile(`label_values\((.+), (\w+)\)`)
 	variables := strings.NewReplacer("$__rate_interval", "2m", "$cluster", clusterID,
 		"$topic", ".+", "$group", "observers", "$share_group", "workers", "$node", ".+", "$quota", ".+")
+
 	for _, f := range files {
 		_, text := readDeployFile(t, "dashboards/"+filepath.Base(f))
 		var board struct {
@@ -256,12 +277,14 @@ func shippedQueries(t *testing.T, clusterID string) map[string]string {
 		if err := json.Unmarshal([]byte(text), &board); err != nil {
 			t.Fatalf("%s: %v", f, err)
 		}
+
 		for _, v := range board.Templating.List {
 			if m := values.FindStringSubmatch(fmt.Sprint(v.Query)); m != nil {
 				all[board.Title+" / variable "+v.Name] = fmt.Sprintf("%s unless on (%s) vector(1)",
 					variables.Replace(m[1]), m[2])
 			}
 		}
+
 		for _, p := range board.Panels {
 			for i, q := range p.Targets {
 				// A healthy cluster has no problems of a node, and zeros for the other problems.
@@ -272,6 +295,13 @@ func shippedQueries(t *testing.T, clusterID string) map[string]string {
 			}
 		}
 	}
+}
+
+// addRuleQueries adds the expressions of the shipped rules and alerts to all, without their
+// conditions.
+func addRuleQueries(t *testing.T, all map[string]string) {
+	t.Helper()
+
 	_, text := readDeployFile(t, "rules.yml")
 	var rules struct {
 		Groups []struct {
@@ -281,6 +311,7 @@ func shippedQueries(t *testing.T, clusterID string) map[string]string {
 	if err := yaml.Unmarshal([]byte(text), &rules); err != nil {
 		t.Fatal(err)
 	}
+
 	compared := regexp.MustCompile(` (==|<|>) [0-9.]+$| unless .*|^absent`)
 	// A comparison with "bool" returns a series if the labels of its operands match. A pool has a
 	// largest user only while it is nearly full, and a healthy cluster has no problems of a node.
@@ -290,7 +321,6 @@ func shippedQueries(t *testing.T, clusterID string) map[string]string {
 			all["rule "+r.Record+r.Alert] = unfiltered.Replace(compared.ReplaceAllString(r.Expr, ""))
 		}
 	}
-	return all
 }
 
 // TestObserve runs Prometheus and an OpenTelemetry Collector against a loaded cluster, and checks
@@ -300,6 +330,8 @@ func TestObserve(t *testing.T) {
 	receiver, exporter, collected := startCollector(t)
 	source := cluster.Start(t, 1).Seeds()[0] // The mirror source must not inherit the exporter settings.
 	exportTelemetry(t, receiver)
+
+	// Enable the optional features, so that every panel has data.
 	c := cluster.New(t, 3, cluster.Set("share.coordinator.state.topic.num.partitions", "3"),
 		cluster.Set("object.store.url", "file://"+t.TempDir()),
 		cluster.Set("remote.log.manager.task.interval.ms", "1000"),
@@ -314,31 +346,34 @@ func TestObserve(t *testing.T) {
 		n.Start()
 	}
 	c.WaitReady()
+
 	rules, _ := readDeployFile(t, "rules.yml")
 	servers := startPrometheusPair(t, rules, exporter, targets)
-	waitSeries := func(name, expr string, ok func(series int) bool) {
+	waitSeries := func(name, expr string, want int) {
 		t.Helper()
 		for path, p := range servers {
 			polltest.Within(t, 90*time.Second, path+": "+name, paced(func(ctx context.Context) error {
 				n, err := p.query(ctx, expr)
-				if err == nil && !ok(n) {
-					err = fmt.Errorf("got %d series for %s", n, expr)
+				if err == nil && n != want {
+					err = fmt.Errorf("got %d series for %s, want %d", n, expr, want)
 				}
 				return err
 			}))
 		}
 	}
+
 	// Rates need a sample from before the load starts.
-	waitSeries("all nodes report", `count by (instance) (troupe_build_info{cluster_id!=""})`,
-		func(n int) bool { return n == 3 })
+	waitSeries("all nodes report", `count by (instance) (troupe_build_info{cluster_id!=""})`, 3)
 	c.CreateTopic("observed", 3, 3)
 	polltest.Within(t, 30*time.Second, "the cluster is healthy", func(ctx context.Context) error {
 		status, err := c.Node(1).Get(ctx, "/admin/status")
 		if err == nil && !strings.Contains(string(status), `"healthy": true`) {
-			err = fmt.Errorf("%s", status)
+			err = fmt.Errorf("got status %s, want a healthy one", status)
 		}
 		return err
 	})
+
+	// Use every feature that a panel or a rule covers.
 	rec := history.NewRecorder()
 	producers := load.Start(t, c, rec, load.Config{Topic: "observed", Partitions: 3, Interval: 100 * time.Millisecond})
 	group := load.StartGroup(t, c, rec, load.GroupConfig{Group: "observers", Topic: "observed", Members: 2})
@@ -350,18 +385,20 @@ func TestObserve(t *testing.T) {
 	exerciseOptionalFeatures(t, c)
 	exerciseRegistry(t, c, registry)
 	if _, err := c.Node(1).RunAdminCommand(t.Context(), "mirror", "create", "m", "--source", source); err != nil {
-		t.Fatal(err)
+		t.Fatalf("create the mirror: %v", err)
 	}
+
 	brokers, err := kadm.NewClient(c.Client()).BrokerMetadata(timeoutContext(t, time.Minute))
 	if err != nil {
 		t.Fatal(err)
 	}
 	all := shippedQueries(t, brokers.Cluster)
 	awaitData(t, servers, all)
-	waitSeries("no alert fires", `ALERTS{alertstate="firing"}`, func(n int) bool { return n == 0 })
+	waitSeries("no alert fires", `ALERTS{alertstate="firing"}`, 0)
 	checkCollectedLogs(t, collected, brokers.Cluster)
 	t.Logf("all %d queries of panels, rules and alerts return data", len(all))
 	checkCollectedTrace(t, c, collected)
+
 	producers.StopClean(60 * time.Second)
 	group.WaitAll(rec, 60*time.Second)
 	group.Stop()
@@ -380,10 +417,15 @@ func awaitData(t *testing.T, servers map[string]*prometheus, queries map[string]
 				if passed[key] {
 					continue
 				}
-				if n, err := p.query(ctx, expr); err != nil {
+
+				n, err := p.query(ctx, expr)
+				switch {
+				case err != nil:
 					errs = append(errs, fmt.Errorf("%s: %w", key, err))
-				} else if passed[key] = n > 0; n == 0 {
+				case n == 0:
 					errs = append(errs, fmt.Errorf("%s: no data for %s", key, expr))
+				default:
+					passed[key] = true
 				}
 			}
 		}
@@ -395,19 +437,25 @@ func awaitData(t *testing.T, servers map[string]*prometheus, queries map[string]
 func exerciseOptionalFeatures(t *testing.T, c *cluster.Cluster) {
 	t.Helper()
 	ctx := timeoutContext(t, time.Minute)
+
 	altered, err := kadm.NewClient(c.Client()).AlterClientQuotas(ctx, []kadm.AlterClientQuotaEntry{{
 		Entity: kadm.ClientQuotaEntity{{Type: "client-id", Name: new("limited")}},
 		Ops:    []kadm.AlterClientQuotaOp{{Key: "producer_byte_rate", Value: 1 << 20}},
 	}})
-	if err != nil || altered[0].Err != nil {
-		t.Fatalf("set quota: %v, %v", altered, err)
+	if err != nil {
+		t.Fatalf("request the quota change: %v", err)
 	}
+	if altered[0].Err != nil {
+		t.Fatalf("set the quota: %v: %s", altered[0].Err, altered[0].ErrMessage)
+	}
+
 	tiered := map[string]*string{"remote.storage.enable": new("true")}
 	if _, err := c.Admin().CreateTopic(t.Context(), 1, 3, tiered, "jobs"); err != nil {
 		t.Fatal(err)
 	}
 	c.WaitLeaders("jobs")
 	configureGroup(t, c, "workers", "share.auto.offset.reset", "earliest")
+
 	producer := c.Client(kgo.ClientID("limited"), kgo.TransactionalID("observed"))
 	if err := producer.BeginTransaction(); err != nil {
 		t.Fatal(err)
@@ -416,6 +464,7 @@ func exerciseOptionalFeatures(t *testing.T, c *cluster.Cluster) {
 	if err := producer.EndTransaction(ctx, kgo.TryCommit); err != nil {
 		t.Fatal(err)
 	}
+
 	member := c.Client(kgo.ConsumeTopics("jobs"), kgo.ShareGroup("workers"))
 	polltest.Within(t, time.Minute, "the share group receives a record", func(ctx context.Context) error {
 		if fetches := member.PollFetches(ctx); fetches.NumRecords() == 0 {
@@ -433,6 +482,7 @@ func exerciseRegistry(t *testing.T, c *cluster.Cluster, address string) {
 		t.Fatal(err)
 	}
 	resp.Body.Close()
+
 	settings := map[string]*string{
 		"troupe.value.schema.validation": new("id"), "troupe.schema.validation.action": new("report"),
 	}
@@ -470,6 +520,7 @@ func writePeerCertificates(t *testing.T, dir string) (certFile, caFile string) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	public, _ := authority.PEM()
 	certFile, caFile = filepath.Join(dir, "peers.pem"), filepath.Join(dir, "ca.pem")
 	if err := errors.Join(os.WriteFile(certFile, append(key, certificate...), 0o600),
@@ -484,32 +535,46 @@ func writePeerCertificates(t *testing.T, dir string) (certFile, caFile string) {
 func checkCollectedTrace(t *testing.T, c *cluster.Cluster, log string) {
 	t.Helper()
 	c.CreateTopicAt("single", []int32{1, 2, 3})
+
 	trace, span, header := traceparent(true)
 	begin := time.Now()
 	produce(t, c.Client(manualPartitioner()), &kgo.Record{
 		Topic: "single", Value: []byte("one"), Headers: []kgo.RecordHeader{header},
 	})
 	took := time.Since(begin)
+
 	consumer := c.Client(kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{"single": {0: kgo.NewOffset().At(0)}}))
 	if got := consumer.PollFetches(timeoutContext(t, 10*time.Second)).Records(); len(got) != 1 {
-		t.Fatalf("fetched %v", got)
+		t.Fatalf("fetched %d records, want 1", len(got))
 	}
+
 	var got otlp.Trace
 	polltest.Within(t, 30*time.Second, "the collector wrote the trace", func(context.Context) error {
 		got = readTrace(t, log, trace)
-		if len(got.Named("replicate")) != 2 || len(got.Named("produce")) != 1 {
-			return fmt.Errorf("%d spans", len(got))
+		if n := len(got.Named("replicate")); n != 2 {
+			return fmt.Errorf("got %d replicate spans among %d, want 2", n, len(got))
+		}
+		if n := len(got.Named("produce")); n != 1 {
+			return fmt.Errorf("got %d produce spans among %d, want 1", n, len(got))
 		}
 		return nil
 	})
+
 	var tree strings.Builder
 	got.Print(&tree)
 	root := got.Named("produce")[0]
-	t.Logf("the client waited %.3f ms; the collector got %d spans from nodes %v, %.1f %% of the request within them\n%s",
+	t.Logf("the client waited %.3f ms; the collector got %d spans from nodes %v, covering %.1f %% of the request\n%s",
 		float64(took.Microseconds())/1000, len(got), got.Nodes(), 100*got.CoveredFraction(root), &tree)
-	if len(got) < 8 || !slices.Equal(got.Nodes(), []string{"1", "2", "3"}) || root.Parent != span ||
-		got.CoveredFraction(root) < 0.95 {
-		t.Errorf("want 8 spans at least from three nodes below %s, covering 95 %%", span)
+
+	if len(got) < 8 {
+		t.Errorf("got %d spans, want at least 8", len(got))
+	}
+	if want := []string{"1", "2", "3"}; !slices.Equal(got.Nodes(), want) {
+		t.Errorf("got spans from nodes %v, want %v", got.Nodes(), want)
+	}
+	checkEqual(t, "parent of the produce span", root.Parent, span)
+	if covered := got.CoveredFraction(root); covered < 0.95 {
+		t.Errorf("the spans cover %.3f of the request, want at least 0.95", covered)
 	}
 }
 
@@ -521,6 +586,7 @@ func readTrace(t *testing.T, log, id string) (all otlp.Trace) {
 		t.Fatal(err)
 	}
 	defer f.Close()
+
 	var node string
 	var s otlp.Span
 	flushSpan := func() {
@@ -529,6 +595,7 @@ func readTrace(t *testing.T, log, id string) (all otlp.Trace) {
 		}
 		s = otlp.Span{Node: node, Attributes: map[string]string{}}
 	}
+
 	lines := bufio.NewScanner(f)
 	lines.Buffer(nil, 1<<20)
 	attribute := regexp.MustCompile(`-> ([\w.]+): (?:Str|Int)\((.*)\)`)
@@ -543,10 +610,13 @@ func readTrace(t *testing.T, log, id string) (all otlp.Trace) {
 			}
 			continue
 		}
+
 		name, value, ok := strings.Cut(line, ":")
-		if value = strings.TrimSpace(value); !ok {
+		if !ok {
 			continue
 		}
+		value = strings.TrimSpace(value)
+
 		switch strings.TrimSpace(name) {
 		case "Trace ID":
 			flushSpan()
@@ -564,6 +634,7 @@ func readTrace(t *testing.T, log, id string) (all otlp.Trace) {
 		}
 	}
 	flushSpan()
+
 	slices.SortFunc(all, func(a, b otlp.Span) int { return a.Begin.Compare(b.Begin) })
 	return all
 }

@@ -22,18 +22,24 @@ import (
 // startZipkin starts the jar in ZIPKIN_JAR, or Zipkin from Maven Central, and returns its URL.
 func startZipkin(t *testing.T) string {
 	t.Helper()
+
 	jar := os.Getenv("ZIPKIN_JAR")
 	if jar == "" {
 		dir, err := cluster.ProjectJars(t.Context(), "zipkin", "e2e/testdata/zipkin/pom.xml")
+		if err != nil {
+			t.Fatalf("download Zipkin: %v", err)
+		}
 		jars, _ := filepath.Glob(filepath.Join(dir, "zipkin-server-*.jar"))
-		if err != nil || len(jars) != 1 {
-			t.Fatalf("download Zipkin: got %v and error %v", jars, err)
+		if len(jars) != 1 {
+			t.Fatalf("got the Zipkin jars %q, want exactly one", jars)
 		}
 		jar = jars[0]
 	}
+
 	port := fmt.Sprint(cluster.FreeRange(t, 1))
 	startBackground(t, t.TempDir(), "java", "-Xmx256m", "-XX:TieredStopAtLevel=1", "-jar", jar,
 		"--armeria.ports[0].ip=127.0.0.1", "--armeria.ports[0].port="+port, "--armeria.ports[0].protocols[0]=http")
+
 	url := "http://127.0.0.1:" + port
 	polltest.Within(t, launcherTimeout, "Zipkin is ready", func(ctx context.Context) error {
 		_, err := fetchBody(ctx, url+"/health")
@@ -60,16 +66,20 @@ func readZipkinTrace(ctx context.Context, url string) (map[string]displayedSpan,
 	if err != nil {
 		return nil, err
 	}
+
 	var list []struct {
 		ID, ParentID, Name string
 		Duration           int64 // microseconds
 		Tags               map[string]string
 	}
 	err = json.Unmarshal(body, &list)
+
 	spans := map[string]displayedSpan{}
 	for _, s := range list {
 		duration := time.Duration(s.Duration) * time.Microsecond
-		spans[s.ID] = displayedSpan{s.ParentID, s.Name, s.Tags["troupe.node.id"], duration}
+		spans[s.ID] = displayedSpan{
+			Parent: s.ParentID, Name: s.Name, Node: s.Tags["troupe.node.id"], Duration: duration,
+		}
 	}
 	return spans, err
 }
@@ -83,7 +93,7 @@ func readConsoleTrace(ctx context.Context, url string) (map[string]displayedSpan
 	spans := map[string]displayedSpan{}
 	for _, m := range waterfallRow.FindAllStringSubmatch(string(page), -1) {
 		duration, _ := time.ParseDuration(m[5] + "ns") // The pattern matches only digits.
-		spans[m[1]] = displayedSpan{m[2], m[3], m[4], duration}
+		spans[m[1]] = displayedSpan{Parent: m[2], Name: m[3], Node: m[4], Duration: duration}
 	}
 	return spans, err
 }
@@ -95,6 +105,7 @@ func TestObserveZipkinMatchesConsole(t *testing.T) {
 	port := cluster.FreeRange(t, 30)
 	l := startLauncher(t, port, "--topic=traced:1")
 	l.waitOutputWithin("Dashboards:", launcherTimeout)
+
 	trace, _, header := traceparent(true)
 	produce(t, newClient(t, port), &kgo.Record{Topic: "traced", Headers: []kgo.RecordHeader{header}})
 
@@ -107,16 +118,24 @@ func TestObserveZipkinMatchesConsole(t *testing.T) {
 		if err != nil {
 			return err
 		}
+
 		counts := map[string]int{}
 		for _, s := range got {
 			counts[s.Name]++
 		}
-		if counts["produce"] != 1 || counts["sync"] != 3 || !maps.EqualFunc(got, want, displayedSpan.equal) {
-			return fmt.Errorf("want equal traces with three fsyncs\nconsole: %v\nZipkin:  %v", got, want)
+		switch {
+		case counts["produce"] != 1:
+			return fmt.Errorf("the console shows %d produce spans, want 1: %v", counts["produce"], got)
+		case counts["sync"] != 3:
+			return fmt.Errorf("the console shows %d sync spans, want 3: %v", counts["sync"], got)
+		case !maps.EqualFunc(got, want, displayedSpan.equal):
+			return fmt.Errorf("the traces differ\nconsole: %v\nZipkin:  %v", got, want)
 		}
+
 		t.Logf("both viewers show the same %d spans: %v", len(got), counts)
 		return nil
 	}))
+
 	_ = l.cmd.Process.Signal(os.Interrupt)
 	l.waitStopped(0)
 }
