@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"context"
 	"fmt"
 	"os"
 	"strings"
@@ -18,13 +19,20 @@ func TestKafkaImagePrintsReadinessLines(t *testing.T) {
 	n.Args("--kafka-image", "--log.level=warn", fmt.Sprintf("--listeners=PLAINTEXT://:%d", n.Ports.Kafka))
 	n.Start()
 	n.WaitReady()
+
 	for _, want := range []string{
 		"Transitioning from RECOVERY to RUNNING", "[KafkaServer id=1] started", "Kafka Server started",
 		"no authentication on externally reachable PLAINTEXT",
 	} {
-		polltest.Until(t, "the output contains "+want, func() bool {
+		polltest.Eventually(t, "the node prints its readiness lines", func(context.Context) error {
 			output, err := os.ReadFile(n.Log())
-			return err == nil && strings.Contains(string(output), want)
+			if err != nil {
+				return err
+			}
+			if !strings.Contains(string(output), want) {
+				return fmt.Errorf("got output without %q:\n%s", want, output)
+			}
+			return nil
 		})
 	}
 }

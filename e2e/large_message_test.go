@@ -11,13 +11,16 @@ import (
 	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
-// A 50 MB record is replicated by appends and to a follower that was down, and survives a leader crash.
+// A 50 MB record is replicated by appends and to a follower that was down, and survives a leader
+// crash.
 func TestLargeMessageOnThreeNodes(t *testing.T) {
 	longtest.Require(t)
+
 	c := startCluster(t, 3, cluster.Set("message.max.bytes", "52428800"), cluster.Set("memory", "1GiB"))
 	skipUnlessTroupe(t, c)
 	c.CreateTopic("large", 1, 3)
 	c.WaitInSync("large")
+
 	bin, err := cluster.Binary()
 	if err != nil {
 		t.Fatal(err)
@@ -33,6 +36,7 @@ func TestLargeMessageOnThreeNodes(t *testing.T) {
 		}
 		return out
 	}
+
 	line := append(bytes.Repeat([]byte("0123456789"), 5_240_000), '\n')
 	run(line, "produce", "large", "--compression=none")
 	c.WaitReplicas("large", 0, 1)
@@ -43,6 +47,7 @@ func TestLargeMessageOnThreeNodes(t *testing.T) {
 	leader.Start()
 	leader.WaitReady()
 	c.WaitReplicas("large", 0, 2)
+
 	if got := run(nil, "consume", "large", "--exit"); !bytes.Equal(got, slices.Concat(line, line)) {
 		t.Errorf("consumed %d bytes, which differ from the %d produced bytes", len(got), 2*len(line))
 	}

@@ -51,9 +51,10 @@ func TestMalformedFramesDoNotAffectOtherClients(t *testing.T) {
 	grown := residentBytes(t, c.Nodes[0]) - before
 	t.Logf("resident memory of node 1 grew by %d MiB", grown>>20)
 	if grown > 512<<20 {
-		t.Errorf("malformed input increased the memory usage of node 1 by %d MiB", grown>>20)
+		t.Errorf("malformed input increased the memory usage of node 1 by %d MiB, want at most 512", grown>>20)
 	}
 	c.Nodes[0].WaitForLog(t, `client=127\.0\.0\.1:\d+`)
+
 	producers.Wait(50, polltest.HangTimeout)
 	producers.StopClean(polltest.HangTimeout)
 	load.Check(t, c, rec, "good")
@@ -94,12 +95,14 @@ func corruptFrame(random *rand.Rand, frame []byte) []byte {
 // sendRaw writes b to a node, half-closes the connection and reads until the node closes it.
 func sendRaw(t *testing.T, n *cluster.Node, b []byte) {
 	t.Helper()
+
 	conn, err := net.DialTimeout("tcp", n.Addr(), polltest.HangTimeout)
 	if err != nil {
 		t.Fatalf("node %d: %v", n.ID, err)
 	}
 	defer conn.Close()
 	conn.SetDeadline(polltest.Deadline())
+
 	if _, err := conn.Write(b); err != nil {
 		return // The node may already have closed the connection.
 	}
@@ -121,10 +124,11 @@ func sendPartialLargeFrames(t *testing.T, n *cluster.Node) {
 		defer conn.Close()
 		conn.Write([]byte{0x06, 0x40, 0, 0, 0, 0, 0, 9}) // 100 MiB of a produce request
 	}
+
 	// A response to a later request indicates that the node is reading the partial frames.
 	_, err := kmsg.NewPtrMetadataRequest().RequestWith(polltest.Context(t), n.Broker())
 	if err != nil {
-		t.Errorf("node %d: %v", n.ID, err)
+		t.Errorf("Metadata request to node %d after the partial frames: %v", n.ID, err)
 	}
 }
 
@@ -134,6 +138,7 @@ func residentBytes(t *testing.T, n *cluster.Node) int64 {
 	if err != nil {
 		t.Skipf("process memory statistics are unavailable: %v", err)
 	}
+
 	for line := range strings.Lines(string(status)) {
 		if rest, ok := strings.CutPrefix(line, "RssAnon:"); ok {
 			kib, err := strconv.ParseInt(strings.Fields(rest)[0], 10, 64)
@@ -154,46 +159,77 @@ func TestMalformedBatchesRejected(t *testing.T) {
 
 	c := startCluster(t, 1)
 	c.CreateTopic("refuse", 1, 1)
+
 	good := batch.Build([]batch.Record{{Value: []byte("value"), Timestamp: time.Now().UnixMilli()}})
 	changed := func(change func(b []byte)) []byte {
 		b := append([]byte{}, good...)
 		change(b)
 		return b
 	}
-	for name, test := range map[string]struct {
+	tests := map[string]struct {
 		records []byte
 		want    error
 		wantLog string
 	}{
-		"null": {nil, kerr.InvalidRecord, "no records were sent"},
-		"invalid checksum": {changed(func(b []byte) { b[17] ^= 1 }), kerr.CorruptMessage,
-			"checksum mismatch"},
-		"bit flip in a record value": {changed(func(b []byte) { b[len(b)-2] ^= 1 }), kerr.CorruptMessage,
-			"checksum mismatch"},
-		"incorrect length": {changed(func(b []byte) { b[8] = 0x7f }), kerr.CorruptMessage,
-			"invalid batch length 2130706"},
-		"truncated":          {good[:len(good)-3], kerr.CorruptMessage, "invalid batch length"},
-		"truncated header":   {good[:20], kerr.CorruptMessage, "header truncated: got 20 bytes"},
-		"message format 1":   {changed(func(b []byte) { b[16] = 1 }), kerr.InvalidRecord, "magic 1"},
-		"unknown magic byte": {changed(func(b []byte) { b[16] = 9 }), kerr.InvalidRecord, "magic 9"},
-		"too many records": {changed(func(b []byte) { binary.BigEndian.PutUint32(b[57:], 1<<30) }),
-			kerr.CorruptMessage, "checksum mismatch"},
-		"incorrect record count": {fixChecksum(changed(
-			func(b []byte) { binary.BigEndian.PutUint32(b[57:], 1<<30) })), kerr.InvalidRecord,
-			"invalid record count 1073741824"},
-		"incorrect count and last offset delta": {fixChecksum(changed(claimRecords(1 << 30))), kerr.InvalidRecord,
-			"record 1 of 1073741824"},
-		"trailing bytes": {append(append([]byte{}, good...), "garbage"...), kerr.InvalidRecord,
-			"more than one batch"},
-	} {
+		"null": {records: nil, want: kerr.InvalidRecord, wantLog: "no records were sent"},
+		"invalid checksum": {
+			records: changed(func(b []byte) { b[17] ^= 1 }),
+			want:    kerr.CorruptMessage, wantLog: "checksum mismatch",
+		},
+		"bit flip in a record value": {
+			records: changed(func(b []byte) { b[len(b)-2] ^= 1 }),
+			want:    kerr.CorruptMessage, wantLog: "checksum mismatch",
+		},
+		"incorrect length": {
+			records: changed(func(b []byte) { b[8] = 0x7f }),
+			want:    kerr.CorruptMessage, wantLog: "invalid batch length 2130706",
+		},
+		"truncated": {
+			records: good[:len(good)-3],
+			want:    kerr.CorruptMessage, wantLog: "invalid batch length",
+		},
+		"truncated header": {
+			records: good[:20],
+			want:    kerr.CorruptMessage, wantLog: "header truncated: got 20 bytes",
+		},
+		"message format 1": {
+			records: changed(func(b []byte) { b[16] = 1 }),
+			want:    kerr.InvalidRecord, wantLog: "magic 1",
+		},
+		"unknown magic byte": {
+			records: changed(func(b []byte) { b[16] = 9 }),
+			want:    kerr.InvalidRecord, wantLog: "magic 9",
+		},
+		"too many records": {
+			records: changed(func(b []byte) { binary.BigEndian.PutUint32(b[57:], 1<<30) }),
+			want:    kerr.CorruptMessage, wantLog: "checksum mismatch",
+		},
+		"incorrect record count": {
+			records: fixChecksum(changed(func(b []byte) { binary.BigEndian.PutUint32(b[57:], 1<<30) })),
+			want:    kerr.InvalidRecord, wantLog: "invalid record count 1073741824",
+		},
+		"incorrect count and last offset delta": {
+			records: fixChecksum(changed(claimRecords(1 << 30))),
+			want:    kerr.InvalidRecord, wantLog: "record 1 of 1073741824",
+		},
+		"trailing bytes": {
+			records: append(append([]byte{}, good...), "garbage"...),
+			want:    kerr.InvalidRecord, wantLog: "more than one batch",
+		},
+	}
+
+	for name, test := range tests {
 		if got := produceBytes(t, c.Node(1), "refuse", test.records); got != test.want {
-			t.Errorf("%s: %v, want %v", name, got, test.want)
+			t.Errorf("%s: got error %v, want %v", name, got, test.want)
 		}
+
 		line := regexp.MustCompile(`client=127\.0\.0\.1:\d+ .*topic=refuse partition=0 error=.*` + test.wantLog)
 		if c.Flavor() == "troupe" {
 			polltest.Until(t, name+" is logged with its client", func() bool { return c.Node(1).LogMatches(line) })
 		}
 	}
+
+	// The rejected batches left no trace, and the batch from which they derive is valid.
 	if end := c.EndOffset("refuse", 0); end != 0 {
 		t.Errorf("got log end offset %d, want 0", end)
 	}
@@ -219,6 +255,7 @@ func fixChecksum(b []byte) []byte {
 // produceBytes sends bytes as the records of partition 0.
 func produceBytes(t *testing.T, n *cluster.Node, topic string, records []byte) error {
 	t.Helper()
+
 	p := kmsg.NewProduceRequestTopicPartition()
 	p.Records = records
 	known, err := n.Topic(polltest.Context(t), topic)
@@ -229,6 +266,7 @@ func produceBytes(t *testing.T, n *cluster.Node, topic string, records []byte) e
 	one.Topic, one.TopicID, one.Partitions = topic, known.TopicID, append(one.Partitions, p)
 	req := kmsg.NewPtrProduceRequest()
 	req.Acks, req.TimeoutMillis, req.Topics = -1, hangTimeoutMillis, append(req.Topics, one)
+
 	var resp *kmsg.ProduceResponse
 	polltest.Eventually(t, "Produce response", func(ctx context.Context) (err error) {
 		resp, err = req.RequestWith(ctx, n.Broker())

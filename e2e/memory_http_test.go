@@ -45,14 +45,17 @@ const (
 // E2E_LONG, each route also receives 100 concurrent requests whose responses are not read.
 func TestMemoryWithHostileHTTPRequests(t *testing.T) {
 	longtest.Require(t)
+
 	s := startHTTPSite(t)
 	s.storeFixtures()
+
 	for i, route := range s.routes() {
 		requests := s.hostileRequests(route)
 		s.withinMemoryLimit(route.pattern, func() {
 			if !s.reachesHandler(route, requests) {
 				t.Errorf("%s: no request reached the handler; extend hostileRequests", route.pattern)
 			}
+
 			if s.fullSize {
 				defer s.stall(route.address, slices.Repeat(requests, 100/len(requests)))()
 				s.checkBystander()
@@ -62,12 +65,14 @@ func TestMemoryWithHostileHTTPRequests(t *testing.T) {
 			}
 		})
 	}
+
 	s.withinMemoryLimit("incomplete headers", func() {
 		head := "GET / HTTP/1.1\r\n" + numbered(12_000, "%x:\n")
 		defer s.stall(s.admin, slices.Repeat([]string{head}, 490))()
 		defer s.stall(s.registry, slices.Repeat([]string{head}, 490))()
 		s.checkBystander()
 	})
+
 	s.cluster.Node(1).Kill() // Redrive jobs are still running, so the node would not become idle.
 }
 
@@ -88,11 +93,13 @@ func startHTTPSite(t *testing.T) *httpSite {
 	if _, err := cluster.AnonymousMemory(os.Getpid()); err != nil {
 		t.Skipf("process memory statistics are unavailable: %v", err)
 	}
+
 	users := filepath.Join(t.TempDir(), "users")
 	c := newCluster(t, 1, cluster.NoVerify(), cluster.Set("sasl.scram.bootstrap.users.file", users),
 		cluster.Set("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer"),
 		cluster.Set("allow.everyone.if.no.acl.found", "true"), cluster.Set("super.users", "User:ANONYMOUS"))
 	skipUnlessTroupe(t, c)
+
 	n := c.Node(1)
 	s := &httpSite{
 		t: t, cluster: c, admin: n.MetricsAddr(), sasl: n.TLSAddr(),
@@ -104,11 +111,16 @@ func startHTTPSite(t *testing.T) *httpSite {
 		"--listeners="+listeners, "--advertised.listeners="+listeners)
 	n.Restart()
 	c.CreateTopic("bystander", 1, 1)
+
+	// The console's forms require a CSRF token.
 	polltest.Eventually(t, "the hostile user logs in", func(context.Context) error {
 		status, page := s.send(s.admin, rawRequest("hostile", "GET /console/new-topic", ""))
+		if status != http.StatusOK {
+			return fmt.Errorf("got status %d, want 200: %s", status, page)
+		}
 		token := regexp.MustCompile(`name="token" value="(\w+)"`).FindStringSubmatch(page)
-		if status != http.StatusOK || token == nil {
-			return fmt.Errorf("status %d: %s", status, page)
+		if token == nil {
+			return fmt.Errorf("got a page without a CSRF token: %s", page)
 		}
 		s.csrfToken = token[1]
 		return nil
@@ -156,9 +168,11 @@ func (s *httpSite) storeFixtures() {
 	nested := func(depth int) string {
 		return strings.Repeat("[", depth) + strings.Repeat("0,", 20_000) + "0" + strings.Repeat("]", depth)
 	}
+
 	ctx := polltest.Context(s.t)
 	producer := s.cluster.Client(kgo.ProducerBatchMaxBytes(16*mib), kgo.ManualFlushing(),
 		kgo.MaxBufferedRecords(1<<20), kgo.ProducerBatchCompression(kgo.ZstdCompression()))
+
 	for _, f := range []struct {
 		name, kind, schema, value string
 		hasID                     bool
@@ -200,12 +214,14 @@ func (s *httpSite) storeFixtures() {
 		if f.hasID {
 			value = append(binary.BigEndian.AppendUint32([]byte{0}, stored.ID), value...)
 		}
+
 		result := kgo.AbortingFirstErrPromise(producer)
 		for range f.records {
 			producer.Produce(ctx, &kgo.Record{Topic: f.name, Value: value, Headers: headers}, result.Promise())
 		}
 		s.check(producer.Flush(ctx))
 		s.check(result.Err())
+
 		s.createGroup(ctx, producer, f.name)
 	}
 }
@@ -214,6 +230,7 @@ func (s *httpSite) createGroup(ctx context.Context, client *kgo.Client, name str
 	polltest.Eventually(s.t, "offsets are committed", func(ctx context.Context) error {
 		return s.cluster.Admin().CommitAllOffsets(ctx, name, kadm.OffsetsList{{Topic: name}}.Offsets())
 	})
+
 	request := kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
 		ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: name,
 		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{
@@ -223,7 +240,7 @@ func (s *httpSite) createGroup(ctx context.Context, client *kgo.Client, name str
 	response, err := request.RequestWith(ctx, client)
 	s.check(err)
 	if code := response.Resources[0].ErrorCode; code != 0 {
-		s.t.Fatalf("set the dead-letter topic of %s: error code %d", name, code)
+		s.t.Fatalf("set the dead-letter topic of %s: got error code %d, want 0", name, code)
 	}
 }
 
@@ -237,6 +254,7 @@ func (s *httpSite) routes() (all []httpRoute) {
 	for _, pattern := range registryapi.Routes() {
 		all = append(all, httpRoute{s.registry, pattern})
 	}
+
 	rank := func(r httpRoute) int {
 		return slices.Index([]string{"GET", "POST", "PUT", "DELETE"}, strings.Fields(r.pattern)[0])
 	}
@@ -251,6 +269,7 @@ func (r httpRoute) target(f fixture) string {
 	path := strings.NewReplacer("{$}", "", "{partition}", "0", "{offset}", "0", "{part}", "value", "{node}", "1",
 		"pprof/{name}", "pprof/goroutine", "ids/*", fmt.Sprint("ids/", f.ID), "guids/*", "guids/"+f.GUID,
 		"versions/*", "versions/1").Replace(r.pattern)
+
 	query := "?partition=0&format=resolved&verbose=true&name=*&topic=*"
 	if strings.Contains(path, "pprof") {
 		query += "&debug=2"
@@ -264,6 +283,8 @@ func (r httpRoute) target(f fixture) string {
 // hostileRequests returns a small request for each fixture, and requests with expanding input.
 func (s *httpSite) hostileRequests(r httpRoute) (requests []string) {
 	objects := func(n int) string { return "[" + strings.Repeat("{},", n) + "{}]" }
+
+	// Each API has its own body format.
 	var small string
 	var bodies []string
 	switch {
@@ -288,6 +309,7 @@ func (s *httpSite) hostileRequests(r httpRoute) (requests []string) {
 	default:
 		bodies = []string{numbered(9000, "%x&"), `{"topics":` + objects(20_000) + "}"}
 	}
+
 	fixtures := s.fixtures
 	if !s.fullSize && !wildcard.MatchString(r.pattern) {
 		fixtures = fixtures[:1]
@@ -295,6 +317,7 @@ func (s *httpSite) hostileRequests(r httpRoute) (requests []string) {
 	for _, f := range fixtures {
 		requests = append(requests, rawRequest("hostile", r.target(f), small))
 	}
+
 	target := r.target(s.fixtures[0])
 	for _, body := range bodies {
 		requests = append(requests, rawRequest("hostile", target, body))
@@ -326,6 +349,7 @@ func (s *httpSite) dial(address, request string) net.Conn {
 func (s *httpSite) send(address, request string) (status int, body string) {
 	conn := s.dial(address, request)
 	defer conn.Close()
+
 	response, err := http.ReadResponse(bufio.NewReader(conn), nil)
 	if err != nil {
 		return 0, err.Error()
@@ -339,7 +363,7 @@ func (s *httpSite) require(address, user, target, body string) string {
 	s.t.Helper()
 	status, text := s.send(address, rawRequest(user, target, body))
 	if status != http.StatusOK {
-		s.t.Fatalf("%s as %s: status %d: %.3000s", target, user, status, text)
+		s.t.Fatalf("%s as %s: got status %d, want 200: %.3000s", target, user, status, text)
 	}
 	return text
 }
@@ -359,6 +383,7 @@ func (s *httpSite) reachesHandler(r httpRoute, requests []string) bool {
 		})
 	}
 	s.t.Logf("%s: statuses %v", r.pattern, statuses)
+
 	rejected := []int{0, http.StatusUnauthorized, http.StatusForbidden, http.StatusMethodNotAllowed}
 	return slices.ContainsFunc(statuses, func(status int) bool { return !slices.Contains(rejected, status) })
 }
@@ -382,8 +407,10 @@ func (s *httpSite) checkBystander() {
 	for _, path := range []string{"/healthz", "/readyz", "/metrics", "/console/topics/bystander/messages"} {
 		s.require(s.admin, "bystander", "GET "+path, "")
 	}
+
 	s.require(s.registry, "bystander", fmt.Sprintf("POST /subjects/bystander%d/versions", s.checks),
 		registrationBody("AVRO", fmt.Sprintf(`{"type":"fixed","name":"F","size":%d}`, s.checks)))
+
 	client, err := kgo.NewClient(append(clienttest.Options(s.sasl), kgo.DisableClientMetrics(),
 		kgo.SASL(scram.Auth{User: "bystander", Pass: httpPassword}.AsSha512Mechanism()))...)
 	s.check(err)
@@ -397,11 +424,13 @@ func (s *httpSite) withinMemoryLimit(name string, attack func()) {
 	var peak int64
 	var sampling sync.WaitGroup
 	sampling.Go(func() { peak = peakMemory(ctx, s.cluster.Node(1).Pid()) })
+
 	attack()
 	cancel()
 	sampling.Wait()
+
 	s.t.Logf("%s: peak memory %d MiB", name, peak/mib)
 	if peak > httpMemoryLimit {
-		s.t.Fatalf("%s: the node exceeded its memory limit of %d MiB", name, httpMemoryLimit/mib)
+		s.t.Fatalf("%s: the node used %d MiB, want at most %d MiB", name, peak/mib, httpMemoryLimit/mib)
 	}
 }

@@ -39,6 +39,7 @@ func startMemoryLimitedCluster(t *testing.T) *cluster.Cluster {
 	if _, err := cluster.AnonymousMemory(os.Getpid()); err != nil {
 		t.Skipf("process memory statistics are unavailable: %v", err)
 	}
+
 	c := newCluster(t, 3, withFrequentCleanup()...)
 	skipUnlessTroupe(t, c)
 	for _, n := range c.Nodes {
@@ -46,6 +47,7 @@ func startMemoryLimitedCluster(t *testing.T) *cluster.Cluster {
 		n.Start()
 	}
 	c.WaitReady()
+
 	ctx, cancel := context.WithCancel(context.Background())
 	peak := make([]int64, len(c.Nodes))
 	var watching sync.WaitGroup
@@ -53,6 +55,7 @@ func startMemoryLimitedCluster(t *testing.T) *cluster.Cluster {
 		pid := n.Pid()
 		watching.Go(func() { peak[i] = peakMemory(ctx, pid) })
 	}
+
 	t.Cleanup(func() {
 		cancel()
 		watching.Wait()
@@ -106,6 +109,7 @@ func startSaturatingLoad(t *testing.T, c *cluster.Cluster, topic string, clients
 	ctx, cancel := context.WithCancel(context.Background())
 	f := &saturatingLoad{t: t, topic: topic, stop: cancel, ends: make(map[int32]int64)}
 	t.Cleanup(cancel)
+
 	value := make([]byte, saturatingRecordBytes)
 	rand.Read(value)
 	for range clients {
@@ -140,7 +144,7 @@ func (l *saturatingLoad) wait(n int64, limit time.Duration) {
 	want := l.acked.Load() + n
 	polltest.Within(l.t, limit, fmt.Sprintf("%d more records acknowledged", n), func(context.Context) error {
 		if got := l.acked.Load(); got < want {
-			return fmt.Errorf("%d of %d", got, want)
+			return fmt.Errorf("got %d acknowledged records, want at least %d", got, want)
 		}
 		return nil
 	})
@@ -150,6 +154,7 @@ func (l *saturatingLoad) wait(n int64, limit time.Duration) {
 // acknowledged count.
 func (l *saturatingLoad) stopAndVerify(c *cluster.Cluster) {
 	l.t.Helper()
+
 	l.stop()
 	l.done.Wait()
 	for _, cl := range l.clients {
@@ -157,11 +162,13 @@ func (l *saturatingLoad) stopAndVerify(c *cluster.Cluster) {
 			l.t.Fatalf("flush records for %s: %v", l.topic, err)
 		}
 	}
+
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if len(l.errs) > 0 {
 		l.t.Fatalf("%d records of %s failed, the first: %v", len(l.errs), l.topic, l.errs[0])
 	}
+
 	var ends kadm.ListedOffsets
 	polltest.Eventually(l.t, "end offsets of "+l.topic, func(ctx context.Context) (err error) {
 		if ends, err = c.Admin().ListEndOffsets(ctx, l.topic); err == nil {
@@ -169,6 +176,7 @@ func (l *saturatingLoad) stopAndVerify(c *cluster.Cluster) {
 		}
 		return err
 	})
+
 	var all int64
 	for p, end := range ends[l.topic] {
 		all += end.Offset
@@ -202,26 +210,34 @@ func (l *saturatingLoad) requireProgress(maxStall time.Duration) {
 // client can wait 30 seconds for a paused leader.
 func TestMemoryUnderSaturatingLoad(t *testing.T) {
 	longtest.Require(t)
+
 	c := startMemoryLimitedCluster(t)
 	c.CreateTopicAt("t", slices.Repeat([][]int32{{1, 2, 3}, {2, 1, 3}}, 6)...)
 	c.CreateTopicAt("own", slices.Repeat([][]int32{{3, 1, 2}}, 4)...)
 	for _, topic := range []string{"t", "own"} { // with E2E_LONG, a fast disk would receive over 40 GB
 		alterTopicConfig(t, c, topic, map[string]string{"retention.bytes": strconv.Itoa(64 * mib)})
 	}
+
 	maxStall := polltest.LatencyBound(30 * time.Second)
-	f, own := startSaturatingLoad(t, c, "t", 3), startSaturatingLoad(t, c, "own", 1)
-	f.requireProgress(maxStall)
-	own.wait(50, polltest.HangTimeout)
+	followed := startSaturatingLoad(t, c, "t", 3) // Node 3 follows these partitions.
+	led := startSaturatingLoad(t, c, "own", 1)    // Node 3 leads these partitions.
+	followed.requireProgress(maxStall)
+	led.wait(50, polltest.HangTimeout)
+
+	// The leaders must not accumulate entries for an unresponsive follower.
 	slow := c.Node(3)
 	slow.Pause()
-	f.requireProgress(maxStall)
+	followed.requireProgress(maxStall)
+
+	// The follower catches up while the load continues.
 	slow.Resume()
-	f.requireProgress(maxStall)
-	own.wait(50, polltest.HangTimeout)
-	own.stop()
-	for _, f := range []*saturatingLoad{f, own} {
-		f.stopAndVerify(c)
-		c.WaitInSync(f.topic)
+	followed.requireProgress(maxStall)
+	led.wait(50, polltest.HangTimeout)
+
+	led.stop()
+	for _, producers := range []*saturatingLoad{followed, led} {
+		producers.stopAndVerify(c)
+		c.WaitInSync(producers.topic)
 	}
 }
 
@@ -229,10 +245,11 @@ func TestMemoryUnderSaturatingLoad(t *testing.T) {
 func writeRequest(t *testing.T, nc net.Conn, r kmsg.Request, version int16) {
 	t.Helper()
 	r.SetVersion(version)
+	frame := kmsg.NewRequestFormatter(kmsg.FormatterClientID("test")).AppendRequest(nil, r, 1)
+
 	nc.SetWriteDeadline(polltest.Deadline())
-	if _, err := nc.Write(kmsg.NewRequestFormatter(kmsg.FormatterClientID("test")).AppendRequest(nil, r,
-		1)); err != nil {
-		t.Fatal(err)
+	if _, err := nc.Write(frame); err != nil {
+		t.Fatalf("write a %s request: %v", kmsg.NameForKey(r.Key()), err)
 	}
 }
 
@@ -242,11 +259,12 @@ func discardResponse(t *testing.T, nc net.Conn) int {
 	nc.SetReadDeadline(polltest.Deadline())
 	var size [4]byte
 	if _, err := io.ReadFull(nc, size[:]); err != nil {
-		t.Fatal(err)
+		t.Fatalf("read the response size: %v", err)
 	}
+
 	n, err := io.CopyN(io.Discard, nc, int64(binary.BigEndian.Uint32(size[:])))
 	if err != nil {
-		t.Fatal(err)
+		t.Fatalf("read the response body: %v", err)
 	}
 	return int(n)
 }
@@ -269,11 +287,15 @@ func openConnections(t *testing.T, n *cluster.Node, count int) []net.Conn {
 // serves every client.
 func TestMemoryWithManyConnections(t *testing.T) {
 	longtest.Require(t)
+
 	c := startMemoryLimitedCluster(t)
 	c.CreateTopic("t", 16, 3)
+
 	all := openConnections(t, c.Node(1), 5000)
-	f := startSaturatingLoad(t, c, "t", 1)
-	f.wait(50, polltest.HangTimeout)
+	producers := startSaturatingLoad(t, c, "t", 1)
+	producers.wait(50, polltest.HangTimeout)
+
+	// All connections have a request in flight at the same time.
 	for range 3 {
 		for _, nc := range all {
 			writeRequest(t, nc, kmsg.NewPtrMetadataRequest(), 12)
@@ -284,8 +306,9 @@ func TestMemoryWithManyConnections(t *testing.T) {
 			}
 		}
 	}
-	f.wait(50, polltest.HangTimeout)
-	f.stopAndVerify(c)
+
+	producers.wait(50, polltest.HangTimeout)
+	producers.stopAndVerify(c)
 }
 
 // largeFetchRequest returns a 50 MiB Fetch request for all partitions from offset 0.
@@ -307,11 +330,13 @@ func largeFetchRequest(topic string, partitions int32) kmsg.Request {
 // block a normal consumer.
 func TestMemoryWithStalledConsumers(t *testing.T) {
 	longtest.Require(t)
+
 	c := startMemoryLimitedCluster(t)
 	c.CreateTopic("t", 16, 3)
-	f := startSaturatingLoad(t, c, "t", 2)
-	f.wait(3000, polltest.HangTimeout)
-	f.stopAndVerify(c)
+	backlog := startSaturatingLoad(t, c, "t", 2)
+	backlog.wait(3000, polltest.HangTimeout)
+	backlog.stopAndVerify(c)
+
 	for _, n := range c.Nodes {
 		for _, nc := range openConnections(t, n, 100) {
 			for range 16 {
@@ -319,7 +344,9 @@ func TestMemoryWithStalledConsumers(t *testing.T) {
 			}
 		}
 	}
-	readAll(t, c, "t", f.acked.Load(), polltest.LatencyBound(time.Minute))
+
+	// Well-behaved consumers and producers still make progress.
+	readAll(t, c, "t", backlog.acked.Load(), polltest.LatencyBound(time.Minute))
 	more := startSaturatingLoad(t, c, "t", 1)
 	more.wait(50, polltest.HangTimeout)
 }
