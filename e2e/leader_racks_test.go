@@ -19,6 +19,7 @@ import (
 func TestLeadersStayInPreferredRacks(t *testing.T) {
 	longtest.Require(t)
 	t.Parallel()
+
 	c := startRackCluster(t, 0)
 	c.CreateTopic("orders", 6, 3)
 
@@ -37,7 +38,7 @@ func TestLeadersStayInPreferredRacks(t *testing.T) {
 	all.Add("orders", 0, 1, 2, 3, 4, 5)
 	results, err := c.Admin().ElectLeaders(polltest.Context(t), kadm.ElectPreferredReplica, all)
 	if err != nil {
-		t.Fatal(err)
+		t.Fatalf("elect the preferred leaders: %v", err)
 	}
 	for partition, result := range results["orders"] {
 		if result.Err != nil && !errors.Is(result.Err, kerr.ElectionNotNeeded) {

@@ -27,10 +27,12 @@ import (
 // code.
 func runAdminCommand(t *testing.T, n *cluster.Node, args ...string) (string, int) {
 	t.Helper()
+
 	bin, err := cluster.Binary()
 	if err != nil {
 		t.Fatalf("find the binary for troupe %s: %v", strings.Join(args, " "), err)
 	}
+
 	cmd := exec.CommandContext(polltest.Context(t), bin,
 		append(args, fmt.Sprintf("--address=127.0.0.1:%d", n.Ports.Metrics))...)
 	out, err := cmd.CombinedOutput()
@@ -66,7 +68,7 @@ func waitHealthy(t *testing.T, n *cluster.Node) {
 	t.Helper()
 	polltest.Eventually(t, "a healthy cluster", func(context.Context) error {
 		if c := clusterHealth(t, n); !c.Healthy {
-			return fmt.Errorf("%+v", c.Problems)
+			return fmt.Errorf("got problems %+v, want none", c.Problems)
 		}
 		return nil
 	})
@@ -77,21 +79,43 @@ func waitSafeToRestart(t *testing.T, observer, n *cluster.Node) {
 	t.Helper()
 	polltest.Eventually(t, fmt.Sprintf("node %d can be stopped", n.ID), func(context.Context) error {
 		if out, code := runAdminCommand(t, observer, "cluster", "can-restart", fmt.Sprint(n.ID)); code != 0 {
-			return fmt.Errorf("%s", out)
+			return fmt.Errorf("can-restart: got exit code %d, want 0:\n%s", code, out)
 		}
 		return nil
 	})
+}
+
+// checkExitAndOutput returns an error unless a command exited with wantCode and printed wantText.
+func checkExitAndOutput(out string, code, wantCode int, wantText string) error {
+	if code != wantCode {
+		return fmt.Errorf("got exit code %d, want %d:\n%s", code, wantCode, out)
+	}
+	if !strings.Contains(out, wantText) {
+		return fmt.Errorf("got output without %q:\n%s", wantText, out)
+	}
+	return nil
+}
+
+// requireAdminSuccess is like runAdminCommand, but stops the test if the command fails.
+func requireAdminSuccess(t *testing.T, n *cluster.Node, args ...string) {
+	t.Helper()
+	out, code := runAdminCommand(t, n, args...)
+	if code != 0 {
+		t.Fatalf("troupe %s on node %d: got exit code %d, want 0:\n%s", strings.Join(args, " "), n.ID, code, out)
+	}
 }
 
 // A rolling restart gated by can-restart causes no producer or consumer errors after client
 // retries.
 func TestRollingRestart(t *testing.T) {
 	t.Parallel()
+
 	c := startCluster(t, 3)
 	skipUnlessTroupe(t, c)
 	for _, topic := range []string{"rolled", "rolled.plain"} {
 		c.CreateTopic(topic, 3, 3)
 	}
+
 	rec := history.NewRecorder()
 	linger := longtest.Size(2*backgroundLinger, 0)
 	producers := load.Start(t, c, rec, load.Config{Topic: "rolled", Partitions: 3, Producers: 2, Linger: linger})
@@ -116,10 +140,12 @@ func TestRollingRestart(t *testing.T) {
 	plain.StopClean(polltest.HangTimeout)
 	group.WaitAll(rec, polltest.HangTimeout)
 	group.Stop()
+
 	for _, err := range group.Errs() {
 		t.Errorf("consumer error: %v", err)
 	}
 	unwatch()
+
 	gap, from := rec.History().LongestAckGap()
 	t.Logf("longest time without an acknowledgement %s, from %s", gap, from.Format("15:04:05.000"))
 	load.Check(t, c, rec, "rolled", "rolled.plain")
@@ -132,18 +158,33 @@ var drainSummaryPattern = regexp.MustCompile(
 // transferred. A transfer normally takes well under 100 ms; the limits allow one election timeout.
 func checkLeadershipDrain(t *testing.T, n *cluster.Node, maxTransfer, maxDrain time.Duration) {
 	t.Helper()
+
 	found := n.LastLogMatch(drainSummaryPattern)
 	if found == nil {
 		t.Errorf("node %d logged no leadership drain summary:\n%s", n.ID, n.Tail(20))
 		return
 	}
-	t.Logf("node %d transferred %s leaderships in %s (slowest %s)", n.ID, found[1], found[3], found[2])
-	longest, err := time.ParseDuration(found[2])
-	took, err2 := time.ParseDuration(found[3])
-	if err := errors.Join(err, err2); err != nil || longest > maxTransfer || took > maxDrain ||
-		found[1] == "0" || found[4] != "0" {
-		t.Errorf("node %d: %s (%v)", n.ID, found[0], err)
+	transferred, slowest, elapsed, remaining := found[1], found[2], found[3], found[4]
+	t.Logf("node %d transferred %s leaderships in %s (slowest %s)", n.ID, transferred, elapsed, slowest)
+
+	if transferred == "0" {
+		t.Errorf("node %d transferred no leaderships, want at least one", n.ID)
 	}
+	if remaining != "0" {
+		t.Errorf("node %d has %s remaining leaderships, want 0", n.ID, remaining)
+	}
+
+	checkDuration := func(description, text string, limit time.Duration) {
+		t.Helper()
+		took, err := time.ParseDuration(text)
+		if err != nil {
+			t.Errorf("node %d: parse the duration of %s: %v", n.ID, description, err)
+		} else if took > limit {
+			t.Errorf("node %d: %s took %s, want at most %s", n.ID, description, took, limit)
+		}
+	}
+	checkDuration("the slowest transfer", slowest, maxTransfer)
+	checkDuration("the drain", elapsed, maxDrain)
 }
 
 // TestClusterStatusAndMaintenance checks the status of a healthy cluster, maintenance mode and the
@@ -157,10 +198,15 @@ func TestClusterStatusAndMaintenance(t *testing.T) {
 	c.CreateTopic("nine", 9, 3)
 	waitNinePartitionsBalanced(t, c)
 	waitHealthy(t, c.Node(1))
+
 	out, code := runAdminCommand(t, c.Node(2), "cluster", "status")
-	if code != 0 || !strings.Contains(out, ": healthy;") || strings.Count(out, "  active  ") != 3 {
-		t.Errorf("exit code %d:\n%s", code, out)
+	if err := checkExitAndOutput(out, code, 0, ": healthy;"); err != nil {
+		t.Errorf("status of a healthy cluster: %v", err)
 	}
+	if got := strings.Count(out, "  active  "); got != 3 {
+		t.Errorf("status lists %d active nodes, want 3:\n%s", got, out)
+	}
+
 	testMaintenanceMode(t, c)
 	testStatusWithoutQuorum(t, c)
 }
@@ -169,38 +215,46 @@ func TestClusterStatusAndMaintenance(t *testing.T) {
 // restart, and regains leadership afterwards.
 func testMaintenanceMode(t *testing.T, c *cluster.Cluster) {
 	t.Helper()
+
 	n := c.Node(2)
 	rec := history.NewRecorder()
 	producers := load.Start(t, c, rec, load.Config{Topic: "nine", Partitions: 9})
 	producers.Wait(100, polltest.HangTimeout)
-	if out, code := runAdminCommand(t, c.Node(3), "cluster", "maintenance", "on", "2"); code != 0 {
-		t.Fatalf("exit code %d: %s", code, out)
-	}
+
+	// The node hands over its leaderships, but retains its replicas.
+	requireAdminSuccess(t, c.Node(3), "cluster", "maintenance", "on", "2")
 	checkNoLeaders := func(context.Context) error {
-		for _, at := range clusterHealth(t, c.Node(1)).Nodes {
-			if at.ID == int32(n.ID) && (at.Leaders != 0 || at.State != "maintenance" || at.Replicas != 9) {
-				return fmt.Errorf("%+v", at)
+		for _, got := range clusterHealth(t, c.Node(1)).Nodes {
+			if got.ID != int32(n.ID) {
+				continue
+			}
+			switch {
+			case got.State != "maintenance":
+				return fmt.Errorf("node %d is in state %q, want maintenance", n.ID, got.State)
+			case got.Leaders != 0:
+				return fmt.Errorf("node %d leads %d partitions, want 0", n.ID, got.Leaders)
+			case got.Replicas != 9:
+				return fmt.Errorf("node %d hosts %d replicas, want 9", n.ID, got.Replicas)
 			}
 		}
 		return nil
 	}
 	polltest.Eventually(t, "node leads no partitions", checkNoLeaders)
+
+	// Maintenance mode survives a restart.
 	waitSafeToRestart(t, c.Node(3), n)
 	n.Stop()
 	n.Restart()
 	c.WaitInSync("nine")
 	polltest.Consistently(t, 4*time.Second, "node leads no partitions after the restart", checkNoLeaders)
 	polltest.Eventually(t, "status is healthy and reports maintenance", func(context.Context) error {
-		if out, code := runAdminCommand(t, c.Node(1), "cluster", "status"); code != 0 ||
-			!strings.Contains(out, "maintenance") {
-			return fmt.Errorf("exit code %d:\n%s", code, out)
-		}
-		return nil
+		out, code := runAdminCommand(t, c.Node(1), "cluster", "status")
+		return checkExitAndOutput(out, code, 0, "maintenance")
 	})
-	if out, code := runAdminCommand(t, n, "cluster", "maintenance", "off", "2"); code != 0 {
-		t.Fatalf("exit code %d: %s", code, out)
-	}
+
+	requireAdminSuccess(t, n, "cluster", "maintenance", "off", "2")
 	waitNinePartitionsBalanced(t, c)
+
 	producers.StopClean(polltest.HangTimeout)
 	load.Check(t, c, rec, "nine")
 }
@@ -210,17 +264,22 @@ func testMaintenanceMode(t *testing.T, c *cluster.Cluster) {
 func testStatusWithoutQuorum(t *testing.T, c *cluster.Cluster) {
 	t.Helper()
 	waitHealthy(t, c.Node(1))
+
+	// With one node down, stopping another would cost every Raft group its quorum.
 	c.Node(3).Kill()
 	polltest.Eventually(t, "can-restart rejects a second node", func(context.Context) error {
 		out, code := runAdminCommand(t, c.Node(1), "cluster", "can-restart", "2")
-		if code != 1 ||
-			!strings.Contains(out,
-				"__meta: 1 of 3 voters would remain caught up, 2 are needed; not in sync: node 3 (down)") ||
-			strings.Count(out, "nine-") != 9 {
-			return fmt.Errorf("exit code %d: %s", code, out)
+		const want = "__meta: 1 of 3 voters would remain caught up, 2 are needed; not in sync: node 3 (down)"
+		if err := checkExitAndOutput(out, code, 1, want); err != nil {
+			return err
+		}
+		if got := strings.Count(out, "nine-"); got != 9 {
+			return fmt.Errorf("got %d partitions at risk, want 9:\n%s", got, out)
 		}
 		return nil
 	})
+
+	// The last node diagnoses the outage without a metadata leader.
 	c.Node(2).Kill()
 	polltest.Eventually(t, "status reports the stalled partition", func(context.Context) error {
 		h := clusterHealthFromCLI(t, c.Node(1))
@@ -229,15 +288,22 @@ func testStatusWithoutQuorum(t *testing.T, c *cluster.Cluster) {
 				p.Reason == "waiting for quorum: nodes [2 3], which are down" &&
 				p.DurationMS >= clusterhealth.StallThresholdMS
 		})
-		if !reported || h.Healthy || h.Partitions.Leaderless != 9 {
-			return fmt.Errorf("%+v", h)
+		switch {
+		case !reported:
+			return fmt.Errorf("got problems %+v, want nine-4 to wait for nodes 2 and 3", h.Problems)
+		case h.Healthy:
+			return errors.New("got a healthy status, want an unhealthy one")
+		case h.Partitions.Leaderless != 9:
+			return fmt.Errorf("got %d leaderless partitions, want 9", h.Partitions.Leaderless)
 		}
 		return nil
 	})
-	if out, code := runAdminCommand(t, c.Node(1), "cluster", "status"); code != 1 ||
-		!strings.Contains(out, "NOT healthy; metadata leader: unknown") {
-		t.Errorf("exit code %d:\n%s", code, out)
+
+	out, code := runAdminCommand(t, c.Node(1), "cluster", "status")
+	if err := checkExitAndOutput(out, code, 1, "NOT healthy; metadata leader: unknown"); err != nil {
+		t.Errorf("status without a quorum: %v", err)
 	}
+
 	c.Node(2).Restart()
 	c.Node(3).Restart()
 	c.WaitTopic("nine", "leaders", func(kmsg.MetadataResponseTopic) error { return nil })

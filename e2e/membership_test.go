@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"os"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -25,7 +24,7 @@ func clusterMoves(t *testing.T, n *cluster.Node) (s adminapi.Moves, err error) {
 	t.Helper()
 	out, code := runAdminCommand(t, n, "cluster", "moves", "--json")
 	if code != 0 {
-		return s, fmt.Errorf("%s", out)
+		return s, fmt.Errorf("cluster moves: got exit code %d, want 0:\n%s", code, out)
 	}
 	return s, json.Unmarshal([]byte(out), &s)
 }
@@ -40,27 +39,52 @@ func waitBalanced(t *testing.T, observer *cluster.Node, nodes ...int32) {
 			if err != nil {
 				return err
 			}
+
 			var ids, replicas, leaders []int
 			for _, n := range s.Nodes {
-				ids, replicas, leaders =
-					append(ids, int(n.ID)), append(replicas, n.Replicas), append(leaders, n.PreferredLeaders)
+				ids = append(ids, int(n.ID))
+				replicas = append(replicas, n.Replicas)
+				leaders = append(leaders, n.PreferredLeaders)
 			}
-			if len(s.Running)+len(s.Planned) > 0 || len(ids) != len(nodes) ||
-				slices.Max(replicas)-slices.Min(replicas) > 1 || slices.Max(leaders)-slices.Min(leaders) > 1 {
-				return fmt.Errorf("nodes %v have %v replicas and lead %v; moving %+v, %d planned",
-					ids, replicas, leaders, s.Running, len(s.Planned))
+
+			switch {
+			case len(s.Running)+len(s.Planned) > 0:
+				return fmt.Errorf("got running moves %+v and %d planned moves, want none", s.Running, len(s.Planned))
+			case len(ids) != len(nodes):
+				return fmt.Errorf("got nodes %v, want %v", ids, nodes)
 			}
-			return nil
+			return checkEvenPlacement(ids, replicas, leaders)
 		})
+}
+
+// checkEvenPlacement returns an error if the replica or preferred leader counts of the nodes differ
+// by more than one.
+func checkEvenPlacement[ID int | int32](nodes []ID, replicas, leaders []int) error {
+	if slices.Max(replicas)-slices.Min(replicas) > 1 {
+		return fmt.Errorf("nodes %v host %v replicas, want a difference of at most 1", nodes, replicas)
+	}
+	if slices.Max(leaders)-slices.Min(leaders) > 1 {
+		return fmt.Errorf("nodes %v are preferred for %v partitions, want a difference of at most 1", nodes, leaders)
+	}
+	return nil
+}
+
+// checkNodeExit waits until n exits, and returns an error unless it exited with wantCode and
+// printed wantText.
+func checkNodeExit(n *cluster.Node, wantCode int, wantText string) error {
+	code, out := n.WaitExit(polltest.HangTimeout)
+	return checkExitAndOutput(out, code, wantCode, wantText)
 }
 
 // Under client load, a fourth node joins and receives replicas, and another node is decommissioned
 // with visible progress. The removed node exits and cannot rejoin with its old data.
 func TestAddAndDecommissionNodes(t *testing.T) {
 	t.Parallel()
+
 	c := startCluster(t, 3)
 	skipUnlessTroupe(t, c)
 	c.CreateTopic("moved", 6, 3)
+
 	rec := history.NewRecorder()
 	producers := load.Start(t, c, rec, load.Config{
 		Topic: "moved", Partitions: 6, Producers: 2, Interval: 100 * time.Millisecond, Burst: 50,
@@ -78,13 +102,12 @@ func TestAddAndDecommissionNodes(t *testing.T) {
 
 	leaving := c.Node(2)
 	requested := time.Now()
-	if out, code := runAdminCommand(t, c.Node(1), "cluster", "decommission", "2", "--yes"); code != 0 {
-		t.Fatalf("decommission: %s", out)
-	}
+	requireAdminSuccess(t, c.Node(1), "cluster", "decommission", "2", "--yes")
 	requestDuration := time.Since(requested)
 
 	seen, longestGap := watchDecommission(t, c.Node(1), 2)
 	t.Logf("observed partition counts while node 2 drained: %v", seen)
+
 	// The whole drain can fit between two samples of a stalled observer.
 	const maxGap = 250 * time.Millisecond
 	stalled := max(requestDuration, longestGap) > maxGap
@@ -92,27 +115,37 @@ func TestAddAndDecommissionNodes(t *testing.T) {
 	// The call of LatencyBound also makes the latency suite run this test alone.
 	assumesIdleMachine := polltest.LatencyBound(maxGap) == maxGap
 	mustSeeProgress := !stalled || assumesIdleMachine
-	if mustSeeProgress && (len(seen) < 2 || seen[0] < 2) {
-		t.Errorf("got partition counts %v, want at least two progress updates", seen)
+	if mustSeeProgress {
+		if len(seen) < 2 {
+			t.Errorf("got partition counts %v, want at least two progress updates", seen)
+		} else if seen[0] < 2 {
+			t.Errorf("got partition counts %v, want the first to be at least 2", seen)
+		}
 	}
-	if code, out := leaving.WaitExit(polltest.HangTimeout); code != 0 ||
-		!strings.Contains(out, "removed from the cluster") {
-		t.Fatalf("node 2 exited with code %d, want 0 and a removal message:\n%s", code, out)
+
+	// The drained node exits, and the others share its replicas.
+	if err := checkNodeExit(leaving, 0, "removed from the cluster"); err != nil {
+		t.Fatalf("decommissioned node 2: %v", err)
 	}
 	waitBalanced(t, c.Node(1), 1, 3, 4)
 	polltest.Eventually(t, "the CLI reports the finished moves", func(context.Context) error {
 		s, err := clusterMoves(t, c.Node(1))
-		if err == nil && (len(s.Nodes) != 3 || len(s.Running)+len(s.Planned) > 0) {
-			err = fmt.Errorf("got %+v", s)
+		switch {
+		case err != nil:
+			return err
+		case len(s.Nodes) != 3:
+			return fmt.Errorf("got nodes %+v, want 3", s.Nodes)
+		case len(s.Running)+len(s.Planned) > 0:
+			return fmt.Errorf("got running moves %+v and planned moves %+v, want none", s.Running, s.Planned)
 		}
-		return err
+		return nil
 	})
 
 	leaving.Start()
-	if code, out := leaving.WaitExit(polltest.HangTimeout); code != 1 ||
-		!strings.Contains(out, "under its old identity") {
-		t.Errorf("removed node 2 exited with code %d, want 1 and an identity error:\n%s", code, out)
+	if err := checkNodeExit(leaving, 1, "under its old identity"); err != nil {
+		t.Errorf("removed node 2 after a restart: %v", err)
 	}
+
 	producers.StopClean(polltest.HangTimeout)
 	group.WaitAll(rec, polltest.HangTimeout)
 	group.Stop()
@@ -122,16 +155,18 @@ func TestAddAndDecommissionNodes(t *testing.T) {
 	load.Check(t, c, rec, "moved")
 }
 
-// Under client load, a cluster grows from three to four to six nodes and shrinks to three. Every topic is balanced at
-// each size, and no acknowledged record is lost.
+// Under client load, a cluster grows from three to four to six nodes and shrinks to three. Every
+// topic is balanced at each size, and no acknowledged record is lost.
 func TestResizeBalancesEveryTopic(t *testing.T) {
 	longtest.Require(t)
 	t.Parallel()
+
 	c := startCluster(t, 3)
 	skipUnlessTroupe(t, c)
 	c.CreateTopic("busy", 6, 3)
 	c.CreateTopic("idle", 7, 3)
 	c.CreateTopic("small", 2, 3)
+
 	rec := history.NewRecorder()
 	producers := load.Start(t, c, rec, load.Config{
 		Topic: "busy", Partitions: 6, Producers: 2, Interval: 5 * time.Millisecond, Linger: backgroundLinger,
@@ -148,15 +183,14 @@ func TestResizeBalancesEveryTopic(t *testing.T) {
 		c.WaitReady()
 		waitTopicsBalanced(t, c, nodes...)
 	}
+
 	for _, id := range []int32{2, 3, 4} {
-		out, code := runAdminCommand(t, c.Node(1), "cluster", "decommission", fmt.Sprint(id), "--yes")
-		if code != 0 {
-			t.Fatalf("decommission node %d: %s", id, out)
-		}
+		requireAdminSuccess(t, c.Node(1), "cluster", "decommission", fmt.Sprint(id), "--yes")
 		watchDecommission(t, c.Node(1), id)
 		c.Node(id).WaitExit(polltest.HangTimeout)
 	}
 	waitTopicsBalanced(t, c, 1, 5, 6)
+
 	producers.StopClean(polltest.HangTimeout)
 	load.Check(t, c, rec, "busy")
 }
@@ -166,11 +200,13 @@ func waitTopicsBalanced(t *testing.T, c *cluster.Cluster, nodes ...int32) {
 	t.Helper()
 	observer := c.Node(nodes[0])
 	waitBalanced(t, observer, nodes...)
+
 	polltest.Eventually(t, "every topic is balanced", func(ctx context.Context) error {
 		resp, err := kmsg.NewPtrMetadataRequest().RequestWith(ctx, observer.Broker())
 		if err != nil {
 			return err
 		}
+
 		for _, topic := range resp.Topics {
 			replicas, leaders := make([]int, len(nodes)), make([]int, len(nodes))
 			for _, p := range topic.Partitions {
@@ -184,8 +220,9 @@ func waitTopicsBalanced(t *testing.T, c *cluster.Cluster, nodes ...int32) {
 					}
 				}
 			}
-			if slices.Max(replicas)-slices.Min(replicas) > 1 || slices.Max(leaders)-slices.Min(leaders) > 1 {
-				return fmt.Errorf("nodes %v have %v replicas of %s and lead %v", nodes, replicas, *topic.Topic, leaders)
+
+			if err := checkEvenPlacement(nodes, replicas, leaders); err != nil {
+				return fmt.Errorf("topic %s: %w", *topic.Topic, err)
 			}
 		}
 		return nil
@@ -213,7 +250,7 @@ func watchDecommission(t *testing.T, observer *cluster.Node, id int32) (left []i
 		if d := s.Nodes[at].Drain; d != nil && (len(left) == 0 || left[len(left)-1] != d.RemainingPartitions) {
 			left = append(left, d.RemainingPartitions)
 		}
-		return fmt.Errorf("%+v, moving %+v", s.Nodes[at].Drain, s.Running)
+		return fmt.Errorf("the node is still listed, with drain %+v and moves %+v", s.Nodes[at].Drain, s.Running)
 	})
 	return left, longestGap
 }
@@ -231,35 +268,35 @@ func TestReplaceNodeWithLostDisk(t *testing.T) {
 	producers := load.Start(t, c, rec, load.Config{Topic: "kept", Partitions: 3, Producers: 2})
 	producers.Wait(200, polltest.HangTimeout)
 
-	if out, code := runAdminCommand(t, c.Node(1), "cluster", "decommission", "3", "--yes"); code != 1 ||
-		!strings.Contains(out, "add a node first") {
-		t.Errorf("decommission below the replication factor: got exit code %d, want 1: %s", code, out)
+	out, code := runAdminCommand(t, c.Node(1), "cluster", "decommission", "3", "--yes")
+	if err := checkExitAndOutput(out, code, 1, "add a node first"); err != nil {
+		t.Errorf("decommission below the replication factor: %v", err)
 	}
+
 	duplicate := c.Add()
 	duplicate.Join(c.Node(1))
 	duplicate.Args("--node.id=2")
 	duplicate.Start()
-	if code, out := duplicate.WaitExit(polltest.HangTimeout); code != 1 ||
-		!strings.Contains(out, "node id 2 is taken") {
-		t.Errorf("node with a duplicate ID: got exit code %d, want 1:\n%s", code, out)
+	if err := checkNodeExit(duplicate, 1, "node id 2 is taken"); err != nil {
+		t.Errorf("node with a duplicate ID: %v", err)
 	}
 
+	// An empty disk is accepted only after the operator declares the old one lost.
 	third := c.Node(3)
 	third.Kill()
 	if err := os.RemoveAll(third.Data()); err != nil {
 		t.Fatal(err)
 	}
 	third.Start()
-	if code, out := third.WaitExit(polltest.HangTimeout); code != 1 ||
-		!strings.Contains(out, "troupe cluster replace 3") {
-		t.Fatalf("node with an empty disk: got exit code %d, want 1:\n%s", code, out)
+	if err := checkNodeExit(third, 1, "troupe cluster replace 3"); err != nil {
+		t.Fatalf("node with an empty disk: %v", err)
 	}
-	if out, code := runAdminCommand(t, c.Node(1), "cluster", "replace", "3", "--yes"); code != 0 {
-		t.Fatalf("replace: %s", out)
-	}
+
+	requireAdminSuccess(t, c.Node(1), "cluster", "replace", "3", "--yes")
 	third.Start()
 	c.WaitReady()
 	waitBalanced(t, c.Node(1), 1, 2, 3)
+
 	producers.StopClean(polltest.HangTimeout)
 	load.Check(t, c, rec, "kept")
 }
@@ -280,7 +317,7 @@ func TestAddedNodesFollowAddressChange(t *testing.T) {
 	c.WaitReady()
 	polltest.Eventually(t, "the added nodes are metadata voters", func(context.Context) error {
 		if out, code := runAdminCommand(t, c.Node(1), "cluster", "can-restart", "1"); code != 0 {
-			return fmt.Errorf("can-restart: %s", out)
+			return fmt.Errorf("can-restart: got exit code %d, want 0:\n%s", code, out)
 		}
 		return nil
 	})
@@ -303,14 +340,16 @@ func TestAddedNodesFollowAddressChange(t *testing.T) {
 func TestJoinRejectsNodeFromOtherCluster(t *testing.T) {
 	t.Parallel()
 
-	target, other := startCluster(t, 1), startCluster(t, 1, cluster.NoVerify())
+	target := startCluster(t, 1)
+	other := startCluster(t, 1, cluster.NoVerify())
 	skipUnlessTroupe(t, target)
+
 	foreignNode := other.Node(1)
 	foreignNode.Stop()
 	foreignNode.Join(target.Node(1))
 	foreignNode.Start()
-	if code, out := foreignNode.WaitExit(polltest.HangTimeout); code != 1 ||
-		!strings.Contains(out, "belongs to another cluster") {
-		t.Fatalf("got exit code %d, want 1 and a cluster mismatch error:\n%s", code, out)
+
+	if err := checkNodeExit(foreignNode, 1, "belongs to another cluster"); err != nil {
+		t.Fatalf("node with the data of another cluster: %v", err)
 	}
 }

@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"testing"
@@ -19,6 +20,7 @@ import (
 // Three partitions have distinct leaders and independent logs.
 func TestThreePartitionsThreeLeaders(t *testing.T) {
 	t.Parallel()
+
 	c := startCluster(t, 3)
 	c.CreateTopic("three", 3, 3)
 	c.WaitTopic("three", "three leaders", func(topic kmsg.MetadataResponseTopic) error {
@@ -26,8 +28,14 @@ func TestThreePartitionsThreeLeaders(t *testing.T) {
 		for _, p := range topic.Partitions {
 			led[p.Leader]++
 		}
-		if len(topic.Partitions) != 3 || len(led) != 3 || topic.TopicID == [16]byte{} {
-			return fmt.Errorf("id %x, partitions by leader: %v", topic.TopicID, led)
+
+		switch {
+		case len(topic.Partitions) != 3:
+			return fmt.Errorf("got %d partitions, want 3", len(topic.Partitions))
+		case len(led) != 3:
+			return fmt.Errorf("got partition counts by leader %v, want three leaders", led)
+		case topic.TopicID == [16]byte{}:
+			return errors.New("got a zero topic ID, want an assigned one")
 		}
 		return nil
 	})
@@ -44,6 +52,7 @@ func TestThreePartitionsThreeLeaders(t *testing.T) {
 
 	unkeyed, want := numberedRecords("three", 0, "unkeyed", 9)
 	produce(t, c.Client(kgo.RecordPartitioner(kgo.RoundRobinPartitioner())), unkeyed...)
+
 	seen := load.ReadAll(t, c, "three")
 	var got []string
 	for _, s := range seen {
@@ -52,9 +61,10 @@ func TestThreePartitionsThreeLeaders(t *testing.T) {
 		}
 	}
 	slices.Sort(got)
-	if !slices.Equal(got, want) || len(seen) != 15+9 {
-		t.Errorf("got unkeyed records %q and %d records in total, want 9 and 24", got, len(seen))
+	if !slices.Equal(got, want) {
+		t.Errorf("got unkeyed records %q, want %q", got, want)
 	}
+	checkEqual(t, "explicit and unkeyed records", len(seen), 15+9)
 }
 
 // wantAssigned consumes a manually assigned partition and compares its records with want.
@@ -64,6 +74,7 @@ func wantAssigned(t *testing.T, c *cluster.Cluster, topic string, partition int3
 		topic: {partition: kgo.NewOffset().AtStart()},
 	}))
 	defer cl.Close()
+
 	ctx := polltest.Context(t)
 	var got []string
 	for len(got) < len(want) {
@@ -73,6 +84,7 @@ func wantAssigned(t *testing.T, c *cluster.Cluster, topic string, partition int3
 		}
 		fetches.EachRecord(func(r *kgo.Record) { got = append(got, fmt.Sprintf("%d:%s", r.Partition, r.Value)) })
 	}
+
 	for i := range want {
 		want[i] = fmt.Sprintf("%d:%s", partition, want[i])
 	}
@@ -91,6 +103,7 @@ func TestQuorumLossDoesNotSlowOtherPartitions(t *testing.T) {
 	skipUnlessTroupe(t, c)
 	c.CreateTopicAt("isolated", []int32{3, 1, 2}, []int32{4, 5, 1}, []int32{5, 4, 2})
 	waitPreferred(t, c, "isolated", 3, 4, 5)
+
 	seeds := kgo.SeedBrokers(c.Node(4).Addr(), c.Node(5).Addr())
 	// The producers start before the pause. A new producer can request its ID from a paused node,
 	// which remains in the broker list for 9 seconds, as in Kafka.
@@ -121,6 +134,7 @@ func TestQuorumLossDoesNotSlowOtherPartitions(t *testing.T) {
 	if err := polltest.Receive(t, "the pending record completes", acked); err != nil {
 		t.Errorf("pending record failed after the quorum was restored: %v", err)
 	}
+
 	for p, b := range before {
 		d := during[p]
 		t.Logf("partition %d: before %s, during %s", p, b, d)
@@ -163,13 +177,15 @@ func measureLatencies(t *testing.T, producers map[int32]*kgo.Client, d, pause ti
 		l         latency
 		err       error
 	}
+
 	results := make(chan result, len(producers))
 	for p, cl := range producers {
 		go func() {
 			l, err := measureLatency(cl, "isolated", p, d, pause)
-			results <- result{p, l, err}
+			results <- result{partition: p, l: l, err: err}
 		}()
 	}
+
 	all := map[int32]latency{}
 	for range producers {
 		r := <-results
@@ -184,17 +200,18 @@ func measureLatencies(t *testing.T, producers map[int32]*kgo.Client, d, pause ti
 func measureLatency(cl *kgo.Client, topic string, partition int32, d, pause time.Duration) (latency, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), d+polltest.HangTimeout)
 	defer cancel()
+
 	first := &kgo.Record{Topic: topic, Partition: partition, Value: []byte("connects")}
 	// Exclude connection setup and the metadata request from the measurement.
 	if err := cl.ProduceSync(ctx, first).FirstErr(); err != nil {
 		return latency{}, err
 	}
+
 	var took []time.Duration
 	for end := time.Now().Add(d); len(took) == 0 || time.Now().Before(end); {
 		begin := time.Now()
-		if err := cl.ProduceSync(ctx, &kgo.Record{
-			Topic: topic, Partition: partition, Value: []byte("measured"),
-		}).FirstErr(); err != nil {
+		record := &kgo.Record{Topic: topic, Partition: partition, Value: []byte("measured")}
+		if err := cl.ProduceSync(ctx, record).FirstErr(); err != nil {
 			return latency{}, err
 		}
 		took = append(took, time.Since(begin))
@@ -208,8 +225,10 @@ func measureLatency(cl *kgo.Client, topic string, partition int32, d, pause time
 // Any single node address is sufficient to produce to and consume from all partitions.
 func TestClientsBootstrapFromAnyNode(t *testing.T) {
 	t.Parallel()
+
 	c := startCluster(t, 3)
 	c.CreateTopic("all", 3, 3)
+
 	for _, n := range c.Nodes {
 		producer := n.Client(manualPartitioner())
 		var want []string
@@ -218,6 +237,7 @@ func TestClientsBootstrapFromAnyNode(t *testing.T) {
 			produce(t, producer, records...)
 			want = append(want, values...)
 		}
+
 		consumer := n.Client(kgo.ConsumeTopics("all"), kgo.ConsumerGroup(fmt.Sprint("via", n.ID)),
 			kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
 		pollUntilConsumed(t, consumer, want)
@@ -232,6 +252,7 @@ func pollUntilConsumed(t *testing.T, cl *kgo.Client, want []string) {
 	for _, v := range want {
 		missing[v] = true
 	}
+
 	ctx := polltest.Context(t)
 	for len(missing) > 0 {
 		fetches := cl.PollFetches(ctx)

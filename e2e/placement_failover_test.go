@@ -26,6 +26,7 @@ func TestTopicMetadataPropagatesWithinOneSecond(t *testing.T) {
 			topic := fmt.Sprintf("made%d.at%d", round, at.ID)
 			createAt(t, at, topic, 3)
 			created = append(created, topic)
+
 			for _, n := range c.Nodes {
 				polltest.Within(t, polltest.LatencyBound(time.Second),
 					fmt.Sprintf("%s created on node %d is listed by node %d", topic, at.ID, n.ID),
@@ -33,13 +34,18 @@ func TestTopicMetadataPropagatesWithinOneSecond(t *testing.T) {
 			}
 		}
 	}
+
 	for _, n := range c.Nodes {
 		all := kmsg.NewPtrMetadataRequest() // without a list: every topic
 		resp, err := all.RequestWith(polltest.Context(t), n.Broker())
-		if err != nil || len(resp.Topics) != len(created) {
-			t.Errorf("node %d lists %d topics (%v), want %d", n.ID, len(resp.Topics), err, len(created))
+		if err != nil {
+			t.Fatalf("list the topics at node %d: %v", n.ID, err)
+		}
+		if len(resp.Topics) != len(created) {
+			t.Errorf("node %d lists %d topics, want %d", n.ID, len(resp.Topics), len(created))
 		}
 	}
+
 	for _, topic := range created {
 		c.WaitInSync(topic)
 	}
@@ -69,9 +75,11 @@ func createAt(t *testing.T, n *cluster.Node, topic string, replicas int16) {
 // Nine partitions are distributed evenly, and leadership rebalances automatically after a restart.
 func TestPartitionsBalancedAfterRestart(t *testing.T) {
 	t.Parallel()
+
 	c := startCluster(t, 3)
 	c.CreateTopic("nine", 9, 3)
 	waitNinePartitionsBalanced(t, c)
+
 	for _, kill := range []bool{false, true} {
 		n := c.Node(2)
 		if kill {
@@ -80,6 +88,7 @@ func TestPartitionsBalancedAfterRestart(t *testing.T) {
 			n.Stop()
 		}
 		c.WaitLeaders("nine")
+
 		n.Restart()
 		waitNinePartitionsBalanced(t, c)
 	}
@@ -98,9 +107,15 @@ func waitNinePartitionsBalanced(t *testing.T, c *cluster.Cluster) {
 				synced[n]++
 			}
 		}
+
 		for _, n := range c.Nodes {
-			if leaders[n.ID] != 3 || replicas[n.ID] != 9 || synced[n.ID] != 9 {
-				return fmt.Errorf("leaders by node %v, replicas %v, in sync %v", leaders, replicas, synced)
+			switch {
+			case leaders[n.ID] != 3:
+				return fmt.Errorf("got leaders by node %v, want 3 each", leaders)
+			case replicas[n.ID] != 9:
+				return fmt.Errorf("got replicas by node %v, want 9 each", replicas)
+			case synced[n.ID] != 9:
+				return fmt.Errorf("got in-sync replicas by node %v, want 9 each", synced)
 			}
 		}
 		return nil
@@ -111,14 +126,19 @@ func waitNinePartitionsBalanced(t *testing.T, c *cluster.Cluster) {
 // the metadata leader.
 func TestOneNodeKilled(t *testing.T) {
 	t.Parallel()
+
 	c := startCluster(t, 3)
 	c.CreateTopic("life", 3, 3)
+
 	for i, victim := range []struct {
 		name string
 		pick func() *cluster.Node
 	}{
-		{"a node that does not lead __meta", func() *cluster.Node { return c.Node(c.Controller().ID%3 + 1) }},
-		{"the leader of __meta", c.Controller},
+		{
+			name: "a node that does not lead __meta",
+			pick: func() *cluster.Node { return c.Node(c.Controller().ID%3 + 1) },
+		},
+		{name: "the leader of __meta", pick: c.Controller},
 	} {
 		checkAvailableAfterKill(t, c, fmt.Sprint("life", i), victim.name, victim.pick())
 	}
@@ -127,6 +147,7 @@ func TestOneNodeKilled(t *testing.T) {
 func checkAvailableAfterKill(t *testing.T, c *cluster.Cluster, topic, name string, victim *cluster.Node) {
 	t.Helper()
 	t.Logf("killed: %s, node %d", name, victim.ID)
+
 	rec := history.NewRecorder()
 	c.CreateTopic(topic, 3, 3)
 	producers := load.Start(t, c, rec, load.Config{Topic: topic, Partitions: 3, Linger: backgroundLinger})
@@ -164,6 +185,7 @@ func tryCreate(n *cluster.Node, topic string, replicas int16) error {
 	spec.Topic, spec.NumPartitions, spec.ReplicationFactor = topic, 1, replicas
 	req := kmsg.NewPtrCreateTopicsRequest()
 	req.TimeoutMillis, req.Topics = 5_000, append(req.Topics, spec)
+
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 	defer cancel()
 	resp, err := req.RequestWith(ctx, n.Broker())

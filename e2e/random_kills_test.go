@@ -33,6 +33,7 @@ func TestKillsUnderLoad(t *testing.T) {
 	for _, topic := range []string{"idempotent", "plain"} {
 		c.CreateTopic(topic, 3, 3)
 	}
+
 	producers := load.Start(t, c, rec, load.Config{
 		Topic: "idempotent", Partitions: 3, Producers: 3, Interval: 3 * time.Millisecond,
 	})
@@ -52,6 +53,7 @@ func TestKillsUnderLoad(t *testing.T) {
 	group.WaitAll(rec, polltest.HangTimeout)
 	group.Stop()
 	unwatch()
+
 	gap, _ := rec.History().LongestAckGap()
 	t.Logf("%d kills, longest time without an acknowledgement %s", kills, gap)
 	load.Check(t, c, rec, "idempotent", "plain")
@@ -62,12 +64,14 @@ func TestKillsUnderLoad(t *testing.T) {
 func killRandomly(c *cluster.Cluster, random *rand.Rand, d time.Duration) (kills int) {
 	next := time.NewTicker(killInterval)
 	defer next.Stop()
+
 	for end := time.After(d); ; kills++ {
 		victim := c.Nodes[random.IntN(len(c.Nodes))]
 		victim.Kill()
 		down := time.NewTimer(time.Duration(random.Int64N(int64(killInterval / 2))))
 		<-down.C
 		victim.Start()
+
 		select {
 		case <-end:
 			return kills + 1

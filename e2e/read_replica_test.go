@@ -30,39 +30,47 @@ func TestReadReplicas(t *testing.T) {
 	c.CreateTopicAt("read", []int32{1, 2, 3})
 	waitPreferred(t, c, "read", 1)
 	rec := history.NewRecorder()
-	p := load.Start(t, c, rec, load.Config{Topic: "read", Partitions: 1})
-	p.Wait(100, polltest.HangTimeout)
-	if out, code := runAdminCommand(t, c.Node(2), "topic", "alter", "read", "--read-replicas", "2"); code == 0 ||
-		!strings.Contains(out, "at most 1 read replicas are possible, requested 2") {
-		t.Errorf("two read replicas with one spare node: got exit code %d, want rejection: %s", code, out)
+	producers := load.Start(t, c, rec, load.Config{Topic: "read", Partitions: 1})
+	producers.Wait(100, polltest.HangTimeout)
+
+	// Only node 4 has no replica yet, so it becomes the one possible read replica.
+	out, code := runAdminCommand(t, c.Node(2), "topic", "alter", "read", "--read-replicas", "2")
+	if code == 0 {
+		t.Errorf("two read replicas with one spare node: got exit code 0, want a failure:\n%s", out)
 	}
-	if out, code := runAdminCommand(t, c.Node(2), "topic", "alter", "read", "--read-replicas", "1"); code != 0 {
-		t.Fatalf("exit code %d: %s", code, out)
+	if want := "at most 1 read replicas are possible, requested 2"; !strings.Contains(out, want) {
+		t.Errorf("two read replicas with one spare node: got output without %q:\n%s", want, out)
 	}
+
+	requireAdminSuccess(t, c.Node(2), "topic", "alter", "read", "--read-replicas", "1")
 	waitReplica(t, c, 4, "reader")
 	c.WaitTopic("read", "three voters and one read replica", matchReplicas("[1 2 3 4]"))
 	checkReadReplicaServesRack(t, c)
 
+	// Commits do not wait for the read replica.
 	reader := c.Node(4)
 	reader.Pause()
-	p.Wait(300, polltest.LatencyBound(20*time.Second))
+	producers.Wait(300, polltest.LatencyBound(20*time.Second))
 	reader.Resume()
 	waitReplica(t, c, 4, "reader")
-	p.StopClean(polltest.HangTimeout)
+	producers.StopClean(polltest.HangTimeout)
 	load.Check(t, c, rec, "read")
+
 	checkReadReplicaNotInQuorum(t, c)
 
-	if out, code := runAdminCommand(t, c.Node(1), "topic", "promote", "read", "0", "4"); code != 0 {
-		t.Fatalf("exit code %d: %s", code, out)
-	}
+	requireAdminSuccess(t, c.Node(1), "topic", "promote", "read", "0", "4")
 	waitReplica(t, c, 4, "voter")
 	c.WaitTopic("read", "four voters", matchReplicas("[1 2 3 4]"))
 }
 
 func matchReplicas(want string) func(kmsg.MetadataResponseTopic) error {
 	return func(topic kmsg.MetadataResponseTopic) error {
-		if p := topic.Partitions[0]; fmt.Sprint(p.Replicas) != want || len(p.ISR) != len(p.Replicas) {
-			return fmt.Errorf("replicas %v, in sync %v, want %s", p.Replicas, p.ISR, want)
+		p := topic.Partitions[0]
+		if fmt.Sprint(p.Replicas) != want {
+			return fmt.Errorf("got replicas %v, want %s", p.Replicas, want)
+		}
+		if len(p.ISR) != len(p.Replicas) {
+			return fmt.Errorf("got ISR %v, want all of %v", p.ISR, p.Replicas)
 		}
 		return nil
 	}
@@ -78,12 +86,13 @@ func waitReplica(t *testing.T, c *cluster.Cluster, nodeID int32, role string) {
 			if err := json.NewDecoder(strings.NewReader(out)).Decode(&all); err != nil {
 				return fmt.Errorf("%w: %s", err, out)
 			}
+
 			for _, r := range all {
 				if r.Node == nodeID && r.Role == role && r.InSync && !r.Pending {
 					return nil
 				}
 			}
-			return fmt.Errorf("%+v", all)
+			return fmt.Errorf("got replicas %+v", all)
 		})
 }
 
@@ -93,6 +102,7 @@ func checkReadReplicaServesRack(t *testing.T, c *cluster.Cluster) {
 	consumer := c.Client(kgo.ConsumeTopics("read"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.Rack("d"),
 		kgo.WithHooks(&from))
 	defer consumer.Close()
+
 	ctx := polltest.Context(t)
 	for n := 0; n < 100 || from.bytesFrom(4) == 0; {
 		fetches := consumer.PollFetches(ctx)
@@ -101,8 +111,9 @@ func checkReadReplicaServesRack(t *testing.T, c *cluster.Cluster) {
 		}
 		n += fetches.NumRecords()
 	}
+
 	if others := from.bytesFrom(2) + from.bytesFrom(3); others > 0 {
-		t.Errorf("%d bytes came from replicas in other racks", others)
+		t.Errorf("got %d bytes from followers in other racks, want 0", others)
 	}
 }
 
@@ -111,6 +122,7 @@ func checkReadReplicaNotInQuorum(t *testing.T, c *cluster.Cluster) {
 	t.Helper()
 	c.Node(2).Kill()
 	c.Node(3).Kill()
+
 	cl := c.Client(manualPartitioner(), kgo.SeedBrokers(c.Node(1).Addr()))
 	acked := make(chan error, 1)
 	cl.Produce(context.Background(), &kgo.Record{Topic: "read", Value: []byte("unheard")},
@@ -123,6 +135,7 @@ func checkReadReplicaNotInQuorum(t *testing.T, c *cluster.Cluster) {
 			return nil
 		}
 	})
+
 	c.Node(2).Restart()
 	c.Node(3).Restart()
 	if err := polltest.Receive(t, "the pending record completes", acked); err != nil {

@@ -27,6 +27,7 @@ func TestStatusShowsRebuildProgress(t *testing.T) {
 	c := startCluster(t, 3, cluster.NoVerify())
 	skipUnlessTroupe(t, c)
 	c.CreateTopic("t", partitions, 3)
+
 	var records []*kgo.Record
 	for i := range int32(partitions * recordsPerPartition) {
 		records = append(records, &kgo.Record{Topic: "t", Partition: i % partitions, Value: make([]byte, recordBytes)})
@@ -49,12 +50,16 @@ func TestStatusShowsRebuildProgress(t *testing.T) {
 		if err != nil {
 			return err
 		}
-		if len(status.RecoveringNodes) != 1 || status.RecoveringNodes[0].RemainingSeconds <= 0 {
-			return fmt.Errorf("got recovering nodes %+v", status.RecoveringNodes)
+		if len(status.RecoveringNodes) != 1 {
+			return fmt.Errorf("got recovering nodes %+v, want one", status.RecoveringNodes)
 		}
 		got = status.RecoveringNodes[0]
+		if got.RemainingSeconds <= 0 {
+			return fmt.Errorf("got %+v, want a positive remaining time", got)
+		}
 		return nil
 	})
+
 	if got.Node != victim.ID {
 		t.Errorf("got node %d, want %d", got.Node, victim.ID)
 	}
@@ -70,10 +75,10 @@ func TestStatusShowsRebuildProgress(t *testing.T) {
 	polltest.Eventually(t, "the CLI and the console show it", func(ctx context.Context) error {
 		// The command fails, because the cluster is not healthy.
 		if out, _ := observer.RunAdminCommand(ctx, "cluster", "status"); !cliRow.MatchString(out) {
-			return fmt.Errorf("got status:\n%s", out)
+			return fmt.Errorf("got status without a match for %q:\n%s", cliRow, out)
 		}
 		if page, err := observer.Get(ctx, "/console/"); !consoleRow.Match(page) {
-			return fmt.Errorf("got error %v and page:\n%s", err, page)
+			return fmt.Errorf("got error %v and a page without a match for %q:\n%s", err, consoleRow, page)
 		}
 		return nil
 	})
@@ -81,10 +86,15 @@ func TestStatusShowsRebuildProgress(t *testing.T) {
 	throttleNewReplicas(t, c, 1<<30)
 	polltest.Eventually(t, "the rebuild ends", func(ctx context.Context) error {
 		status, err := observer.Health(ctx)
-		if err == nil && (!status.Healthy || len(status.RecoveringNodes) > 0) {
-			return fmt.Errorf("got problems %+v and recovering nodes %+v", status.Problems, status.RecoveringNodes)
+		switch {
+		case err != nil:
+			return err
+		case !status.Healthy:
+			return fmt.Errorf("got problems %+v, want a healthy cluster", status.Problems)
+		case len(status.RecoveringNodes) > 0:
+			return fmt.Errorf("got recovering nodes %+v, want none", status.RecoveringNodes)
 		}
-		return err
+		return nil
 	})
 }
 

@@ -129,12 +129,15 @@ func (r *rejoinFixture) stopAndVerify() {
 // A node catches up after a brief outage.
 func TestRejoinAfterBriefOutage(t *testing.T) {
 	t.Parallel()
+
 	r := startRejoin(t)
 	r.startLoad()
 	r.startWatch()
+
 	r.victim.Kill()
 	r.load.Wait(500, polltest.HangTimeout)
 	r.victim.Restart()
+
 	r.stopAndVerify()
 }
 
@@ -143,9 +146,12 @@ func TestRejoinAfterBriefOutage(t *testing.T) {
 func (r *rejoinFixture) rejoinFromSnapshot() {
 	t := r.t
 	t.Helper()
+
 	r.prefill(1000)
 	r.victim.WaitCaughtUp(rejoinTopic) // The snapshots must replace logs that have records.
 	r.victim.Kill()
+
+	// The victim misses these records, and the other replicas delete them.
 	r.prefill(2500)
 	starts := r.startLoad()
 	r.load.Wait(2500, polltest.HangTimeout)
@@ -155,6 +161,7 @@ func (r *rejoinFixture) rejoinFromSnapshot() {
 	})
 	r.startWatch()
 	r.load.Wait(4000, polltest.HangTimeout) // Each replica writes a checkpoint and trims its log.
+
 	r.victim.Restart()
 	waitRestored(t, r.victim, 3)
 }
@@ -191,10 +198,15 @@ func (r *rejoinFixture) waitRepaired() {
 	r.t.Helper()
 	polltest.Eventually(r.t, "every replica is in service again", func(ctx context.Context) error {
 		s, err := r.victim.Status(ctx)
-		if err == nil && (s.QuarantinedReplicas > 0 || s.Replicas < 4) { // __meta and three partitions
-			err = fmt.Errorf("node %d: %+v", r.victim.ID, s)
+		switch {
+		case err != nil:
+			return err
+		case s.QuarantinedReplicas > 0:
+			return fmt.Errorf("node %d has %d quarantined replicas, want 0: %+v", r.victim.ID, s.QuarantinedReplicas, s)
+		case s.Replicas < 4: // __meta and three partitions
+			return fmt.Errorf("node %d has %d replicas, want at least 4: %+v", r.victim.ID, s.Replicas, s)
 		}
-		return err
+		return nil
 	})
 }
 
@@ -202,9 +214,12 @@ func (r *rejoinFixture) waitRepaired() {
 func (r *rejoinFixture) waitStorageVerified() {
 	r.t.Helper()
 	polltest.Eventually(r.t, "troupe storage verify passes", func(context.Context) error {
-		if out, code := runAdminCommand(r.t, r.victim, "storage", "verify"); code != 0 ||
-			strings.Count(out, ": OK") < 4 {
-			return fmt.Errorf("node %d: exit code %d\n%s", r.victim.ID, code, out)
+		out, code := runAdminCommand(r.t, r.victim, "storage", "verify")
+		if code != 0 {
+			return fmt.Errorf("node %d: got exit code %d, want 0:\n%s", r.victim.ID, code, out)
+		}
+		if got := strings.Count(out, ": OK"); got < 4 {
+			return fmt.Errorf("node %d: got %d verified replicas, want at least 4:\n%s", r.victim.ID, got, out)
 		}
 		return nil
 	})
@@ -214,14 +229,15 @@ func (r *rejoinFixture) waitStorageVerified() {
 // copy the logs.
 func TestRejoinWithEmptyDisk(t *testing.T) {
 	t.Parallel()
+
 	r := startRejoin(t)
 	r.startLoad()
 	r.startWatch()
+
 	r.killVictimAndRun(r.victim.Wipe)
-	if out, code := runAdminCommand(t, r.c.Node(1), "cluster", "replace", fmt.Sprint(r.victim.ID), "--yes"); code != 0 {
-		t.Fatalf("troupe cluster replace: exit code %d\n%s", code, out)
-	}
+	requireAdminSuccess(t, r.c.Node(1), "cluster", "replace", fmt.Sprint(r.victim.ID), "--yes")
 	r.victim.Restart()
+
 	r.waitRepaired()
 	r.stopAndVerify()
 }
@@ -254,8 +270,12 @@ func TestRejoinWithFlippedByte(t *testing.T) {
 		where := r.victim.FlipExtent()
 		out, err := r.victim.Troupe("storage", "verify", "--dir", r.victim.Data())
 		t.Logf("flipped %s; troupe storage verify: %v\n%s", where, err, out)
-		if err == nil || !strings.Contains(out, "CORRUPT") {
-			t.Fatal("troupe storage verify did not report the corruption")
+
+		if err == nil {
+			t.Fatal("troupe storage verify succeeded, want it to fail on the corruption")
+		}
+		if !strings.Contains(out, "CORRUPT") {
+			t.Fatalf("troupe storage verify: got output without CORRUPT:\n%s", out)
 		}
 	})
 
@@ -271,16 +291,21 @@ func TestRejoinWithFlippedByte(t *testing.T) {
 // replaced.
 func TestRejoinWithOlderDisk(t *testing.T) {
 	t.Parallel()
+
 	r := startRejoin(t)
 	r.startLoad()
 	r.startWatch()
+
+	// Take a backup, and then let the victim acknowledge records that the backup lacks.
 	var restore func()
 	r.killVictimAndRun(func() { restore = r.victim.Backup() })
 	r.victim.Restart()
 	r.c.WaitInSync(rejoinTopic)
 	r.load.Wait(500, polltest.HangTimeout)
+
 	r.killVictimAndRun(restore)
 	r.victim.Restart()
+
 	r.waitLogMatch("data directory was rolled back")
 	r.waitRepaired()
 	r.stopAndVerify()

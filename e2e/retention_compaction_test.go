@@ -70,7 +70,8 @@ func waitLogStartOffset(
 ) (start int64) {
 	t.Helper()
 	polltest.Eventually(t, description, func(ctx context.Context) (err error) {
-		if start, err = logStartOffset(ctx, c, topic); err == nil && !ok(start) {
+		start, err = logStartOffset(ctx, c, topic)
+		if err == nil && !ok(start) {
 			err = fmt.Errorf("%s starts at %d", topic, start)
 		}
 		return err
@@ -86,51 +87,65 @@ func TestRetention(t *testing.T) {
 
 	c := startCluster(t, 3, withFrequentCleanup()...)
 	skipUnlessTroupe(t, c) // Kafka deletes whole segments only
-	const size, keep = 16 << 10, 1 << 20
-	createTopicWithConfig(t, c, "bytes", map[string]string{"retention.bytes": strconv.Itoa(keep)})
+
+	const records, size, retentionBytes = 300, 16 << 10, 1 << 20
+	createTopicWithConfig(t, c, "bytes", map[string]string{"retention.bytes": strconv.Itoa(retentionBytes)})
 	cl := c.Client(manualPartitioner(), kgo.ProducerBatchCompression(kgo.NoCompression()))
-	for range 300 {
+	for range records {
 		produce(t, cl, &kgo.Record{Topic: "bytes", Value: make([]byte, size)})
 	}
-	// Record overhead is small, so exactly keep/size records are retained.
-	const start = 300 - keep/size
+
+	// Record overhead is small, so exactly retentionBytes/size records are retained.
+	const start = records - retentionBytes/size
 	waitLogStartOffset(t, c, "bytes", "old records are deleted", func(at int64) bool { return at >= start })
 	leader := c.Leader("bytes", 0)
 	for _, at := range []int64{0, start - 1} {
-		if _, err := leader.Fetch(polltest.Context(t), "bytes", 0, at); !errors.Is(err,
-			kerr.OffsetOutOfRange) {
+		_, err := leader.Fetch(polltest.Context(t), "bytes", 0, at)
+		if !errors.Is(err, kerr.OffsetOutOfRange) {
 			t.Fatalf("fetch at offset %d with log start offset %d: got %v, want OFFSET_OUT_OF_RANGE", at, start, err)
 		}
 	}
-	got := readLog(t, c, "bytes")
-	if int64(len(got)) != 300-start || got[0].Offset != start {
-		t.Fatalf("got %d records starting at offset %d, want all records from offset %d",
-			len(got), got[0].Offset, start)
-	}
-	c.WaitReplicas("bytes", 0, 300)
 
-	// Enable time-based retention on an existing topic after killing its leader.
+	wantRetained := func(topic string, count int, firstOffset int64) {
+		t.Helper()
+		got := readLog(t, c, topic)
+		if len(got) != count {
+			t.Fatalf("topic %s retains %d records, want %d", topic, len(got), count)
+		}
+		if got[0].Offset != firstOffset {
+			t.Fatalf("topic %s starts at offset %d, want %d", topic, got[0].Offset, firstOffset)
+		}
+	}
+	wantRetained("bytes", records-start, start)
+	c.WaitReplicas("bytes", 0, records)
+
+	// Without time-based retention, old records remain.
 	createTopicWithConfig(t, c, "time", map[string]string{"retention.ms": "-1"})
 	now := time.Now()
 	for i := range 20 {
 		produce(t, cl, &kgo.Record{Topic: "time", Timestamp: now.Add(-time.Hour), Value: []byte(strconv.Itoa(i))})
 	}
 	polltest.Consistently(t, time.Second, "no records are deleted", func(ctx context.Context) error {
-		if at, err := logStartOffset(ctx, c, "time"); err != nil || at != 0 {
-			return fmt.Errorf("the log starts at %d (%v)", at, err)
+		at, err := logStartOffset(ctx, c, "time")
+		if err != nil {
+			return err
+		}
+		if at != 0 {
+			return fmt.Errorf("got log start offset %d, want 0", at)
 		}
 		return nil
 	})
+
+	// Enable time-based retention on the existing topic after killing its leader.
 	killed := c.Leader("time", 0)
 	killed.Kill()
 	c.WaitLeaders("time")
 	alterTopicConfig(t, c, "time", map[string]string{"retention.ms": "1800000"})
 	waitLogStartOffset(t, c, "time", "all records expire", func(at int64) bool { return at == 20 })
+
 	produce(t, cl, &kgo.Record{Topic: "time", Value: []byte("young")})
 	killed.Restart()
-	if got := readLog(t, c, "time"); len(got) != 1 || got[0].Offset != 20 {
-		t.Fatalf("got %d records, want one at offset 20", len(got))
-	}
+	wantRetained("time", 1, 20)
 }
 
 // readLog returns all records of a single-partition topic. It tolerates offset gaps.
@@ -145,6 +160,7 @@ func readLog(t *testing.T, c *cluster.Cluster, topic string) (all []*kgo.Record)
 	if start == end {
 		return nil
 	}
+
 	cl := c.Client(kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: {0: kgo.NewOffset().At(start)}}))
 	defer cl.Close()
 	for len(all) == 0 || all[len(all)-1].Offset < end-1 {
@@ -183,15 +199,21 @@ func (m *compactionModel) check(got []*kgo.Record) error {
 			return fmt.Errorf("offset %d comes after %d", r.Offset, last)
 		case want == nil:
 			return fmt.Errorf("offset %d contains an unacknowledged record with key %s", r.Offset, r.Key)
-		case string(want.Key) != string(r.Key) || string(want.Value) != string(r.Value) ||
-			(want.Value == nil) != (r.Value == nil):
-			return fmt.Errorf("offset %d: got %s=%.20s, want %s=%.20s", r.Offset, r.Key, r.Value, want.Key, want.Value)
+		case string(want.Key) != string(r.Key):
+			return fmt.Errorf("offset %d: got key %s, want %s", r.Offset, r.Key, want.Key)
+		case string(want.Value) != string(r.Value):
+			return fmt.Errorf("offset %d: got value %.20q, want %.20q", r.Offset, r.Value, want.Value)
+		case (want.Value == nil) != (r.Value == nil):
+			return fmt.Errorf("offset %d: got tombstone=%t, want %t", r.Offset, r.Value == nil, want.Value == nil)
 		}
 		last, found[string(r.Key)] = r.Offset, r.Offset
 	}
+
 	for key, at := range m.last {
-		if found[key] != at && (m.records[at].Value != nil || found[key] != 0) {
-			return fmt.Errorf("latest record of key %s: want offset %d, got %d", key, at, found[key])
+		isTombstone := m.records[at].Value == nil
+		removed := isTombstone && found[key] == 0
+		if found[key] != at && !removed {
+			return fmt.Errorf("latest record of key %s: got offset %d, want %d", key, found[key], at)
 		}
 	}
 	return nil
@@ -209,6 +231,7 @@ func TestCompaction(t *testing.T) {
 		"cleanup.policy": "compact", "segment.bytes": "65536", "min.cleanable.dirty.ratio": "0.3",
 		"delete.retention.ms": "2000",
 	})
+
 	var codecs []*kgo.Client
 	for _, codec := range []kgo.CompressionCodec{
 		kgo.NoCompression(), kgo.GzipCompression(), kgo.SnappyCompression(), kgo.Lz4Compression(),
@@ -217,6 +240,8 @@ func TestCompaction(t *testing.T) {
 		codecs = append(codecs,
 			c.Client(manualPartitioner(), kgo.ProducerBatchCompression(codec), kgo.ProducerLinger(time.Millisecond)))
 	}
+
+	// Overwrite and delete 100 keys with every codec, and kill the leader every 20 rounds.
 	var all compactionModel
 	rng := rand.New(rand.NewSource(1))
 	var killed *cluster.Node
@@ -230,12 +255,14 @@ func TestCompaction(t *testing.T) {
 			}
 			records = append(records, r)
 		}
+
 		if err := codecs[round%5].ProduceSync(polltest.Context(t), records...).FirstErr(); err != nil {
-			t.Fatal(err)
+			t.Fatalf("produce round %d: %v", round, err)
 		}
 		for _, r := range records {
 			all.add(r)
 		}
+
 		if round%20 == 19 {
 			if killed != nil {
 				killed.Restart()
@@ -246,6 +273,7 @@ func TestCompaction(t *testing.T) {
 		}
 	}
 	killed.Restart()
+
 	deletedKeys := []string{}
 	for key := range maps.Clone(all.last) { // Delete every tenth key.
 		if key[len(key)-1] == '7' {
@@ -255,24 +283,23 @@ func TestCompaction(t *testing.T) {
 			all.add(r)
 		}
 	}
-	waitCompacted := func(limit int, description string, ok func([]*kgo.Record) error) {
-		t.Helper()
-		polltest.Eventually(t, description, func(context.Context) error {
-			// Each attempt advances the log end offset.
-			r := &kgo.Record{Topic: "table", Key: []byte("filler"), Value: make([]byte, 8<<10)}
-			produce(t, codecs[0], r)
-			all.add(r)
-			got := readLog(t, c, "table")
-			if err := all.check(got); err != nil {
-				t.Fatal(err)
-			}
-			if len(got) > limit {
-				return fmt.Errorf("%d of %d records remain", len(got), len(all.records))
-			}
-			return ok(got)
-		})
-	}
-	waitCompacted(400, "superseded values and expired tombstones are removed", func(got []*kgo.Record) error {
+
+	const maxRemaining = 400
+	polltest.Eventually(t, "superseded values and expired tombstones are removed", func(context.Context) error {
+		// Each attempt advances the log end offset.
+		filler := &kgo.Record{Topic: "table", Key: []byte("filler"), Value: make([]byte, 8<<10)}
+		produce(t, codecs[0], filler)
+		all.add(filler)
+
+		// The log must be correct at every stage of compaction.
+		got := readLog(t, c, "table")
+		if err := all.check(got); err != nil {
+			t.Fatal(err)
+		}
+
+		if len(got) > maxRemaining {
+			return fmt.Errorf("%d of %d records remain, want at most %d", len(got), len(all.records), maxRemaining)
+		}
 		for _, r := range got {
 			if r.Value == nil && r.Offset < all.last["filler"]-20 {
 				return fmt.Errorf("tombstone for %s at offset %d still exists", r.Key, r.Offset)
@@ -280,9 +307,10 @@ func TestCompaction(t *testing.T) {
 		}
 		return nil
 	})
+
 	unkeyed := &kgo.Record{Topic: "table", Value: []byte("without a key")}
-	if err := codecs[0].ProduceSync(polltest.Context(t), unkeyed).FirstErr(); !errors.Is(err,
-		kerr.InvalidRecord) {
+	err := codecs[0].ProduceSync(polltest.Context(t), unkeyed).FirstErr()
+	if !errors.Is(err, kerr.InvalidRecord) {
 		t.Fatalf("record without a key: got %v, want INVALID_RECORD", err)
 	}
 	if len(deletedKeys) == 0 {
@@ -299,6 +327,7 @@ func TestCommittedOffsetsSurviveCompaction(t *testing.T) {
 		cluster.Set("log.cleaner.min.cleanable.ratio", "0.01"), cluster.Set("offsets.topic.num.partitions", "1"))...)
 	skipUnlessTroupe(t, c)
 	c.CreateTopic("t", 10, 3)
+
 	want := map[int32]int64{}
 	commit := func(n int) {
 		t.Helper()
@@ -313,18 +342,23 @@ func TestCommittedOffsetsSurviveCompaction(t *testing.T) {
 			}
 		}
 	}
+
 	commit(100)
 	polltest.Eventually(t, "__consumer_offsets is compacted", func(context.Context) error {
 		commit(1)
 		if got := readLog(t, c, "__consumer_offsets"); len(got) > 500 {
-			return fmt.Errorf("%d of %d records remain", len(got), c.EndOffset("__consumer_offsets", 0))
+			end := c.EndOffset("__consumer_offsets", 0)
+			return fmt.Errorf("%d of %d records remain, want at most 500", len(got), end)
 		}
 		return nil
 	})
+
+	// Each new coordinator loads the offsets from the compacted log.
 	for range 2 {
 		n := c.Leader("__consumer_offsets", 0)
 		n.Kill()
 		c.WaitLeaders("__consumer_offsets")
+
 		polltest.Eventually(t, "the group is loaded", func(ctx context.Context) error {
 			got, err := c.Admin().FetchOffsets(ctx, "g")
 			if err != nil {
@@ -337,6 +371,7 @@ func TestCommittedOffsetsSurviveCompaction(t *testing.T) {
 			}
 			return got.Error()
 		})
+
 		commit(3)
 		n.Restart()
 	}
