@@ -12,7 +12,7 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// ForceOptions describes a surviving replica, and the members that Force removes from its Raft group.
+// ForceOptions describes a surviving replica, and the members that Force removes from its group.
 type ForceOptions struct {
 	State      storage.State // state of the stopped replica
 	Checkpoint *storage.Checkpoint

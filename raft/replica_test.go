@@ -1,6 +1,7 @@
 package raft
 
 import (
+	"errors"
 	"fmt"
 	"testing"
 
@@ -277,7 +278,7 @@ func TestConfirmLeadershipRequiresQuorum(t *testing.T) {
 	}
 }
 
-// A leader that reads a corrupt entry for a follower returns an error instead of panicking.
+// A leader that reads a corrupt entry for a follower returns ErrCorrupt instead of panicking.
 func TestCorruptEntryReturnsError(t *testing.T) {
 	g := newSimGroup(t, 1, false)
 	leader := g.elect()
@@ -288,14 +289,24 @@ func TestCorruptEntryReturnsError(t *testing.T) {
 		g.drain()
 	}
 
-	// The restarted follower needs the corrupt entry. Either Ready or Step may report it.
+	// The restarted follower needs the corrupt entry.
 	leader.disk.CorruptEntry(leader.id, BootstrapPosition.Index+3)
 	g.start(g.members[2])
-	for range 60 {
+	err := g.replicateUntilError(leader, 60)
+
+	if !errors.Is(err, storage.ErrCorrupt) {
+		t.Fatalf("got error %v from the leader, want one that wraps ErrCorrupt", err)
+	}
+}
+
+// replicateUntilError ticks the leader and exchanges its messages. It returns the first error of
+// the leader's Ready or Step, on which the simulator would fail the test.
+func (g *simGroup) replicateUntilError(leader *member, ticks int) error {
+	for range ticks {
 		leader.replica.Tick()
 		fx, err := leader.replica.Ready()
 		if err != nil {
-			return
+			return err
 		}
 
 		for _, b := range fx.Backlogs {
@@ -309,14 +320,14 @@ func TestCorruptEntryReturnsError(t *testing.T) {
 
 		for _, p := range g.network {
 			if m, ok := p.payload.(*raftpb.Message); ok && p.to == leader.id {
-				if leader.replica.Step(m) != nil {
-					return
+				if err := leader.replica.Step(m); err != nil {
+					return err
 				}
 			}
 		}
 		g.network = nil
 	}
-	t.Fatal("corruption was not detected")
+	return nil
 }
 
 // A learner reports a leader only while it receives heartbeats.

@@ -194,6 +194,7 @@ func TestUnknownFieldsPreservedInCommand(t *testing.T) {
 		t.Errorf("level range: got unknown fields %q, want them to include Tomorrow", got)
 	}
 
+	// A registration after a downgrade replaces the node's unknown fields.
 	h.mustApply(registerCommand(2, initialIncarnation(2)))
 	if n := h.m.Image().Nodes[2]; n.Unknown != "" {
 		t.Errorf("got unknown fields %q after a downgrade, want none", n.Unknown)
