@@ -224,18 +224,19 @@ func testMaintenanceMode(t *testing.T, c *cluster.Cluster) {
 	// The node hands over its leaderships, but retains its replicas.
 	requireAdminSuccess(t, c.Node(3), "cluster", "maintenance", "on", "2")
 	checkNoLeaders := func(context.Context) error {
-		for _, got := range clusterHealth(t, c.Node(1)).Nodes {
-			if got.ID != int32(n.ID) {
-				continue
-			}
-			switch {
-			case got.State != "maintenance":
-				return fmt.Errorf("node %d is in state %q, want maintenance", n.ID, got.State)
-			case got.Leaders != 0:
-				return fmt.Errorf("node %d leads %d partitions, want 0", n.ID, got.Leaders)
-			case got.Replicas != 9:
-				return fmt.Errorf("node %d hosts %d replicas, want 9", n.ID, got.Replicas)
-			}
+		nodes := clusterHealth(t, c.Node(1)).Nodes
+		at := slices.IndexFunc(nodes, func(node adminapi.NodeHealth) bool { return node.ID == n.ID })
+		if at < 0 {
+			return fmt.Errorf("node %d is not listed in %+v", n.ID, nodes)
+		}
+
+		switch got := nodes[at]; {
+		case got.State != "maintenance":
+			return fmt.Errorf("node %d is in state %q, want maintenance", n.ID, got.State)
+		case got.Leaders != 0:
+			return fmt.Errorf("node %d leads %d partitions, want 0", n.ID, got.Leaders)
+		case got.Replicas != 9:
+			return fmt.Errorf("node %d hosts %d replicas, want 9", n.ID, got.Replicas)
 		}
 		return nil
 	}

@@ -40,9 +40,10 @@ func waitBalanced(t *testing.T, observer *cluster.Node, nodes ...int32) {
 				return err
 			}
 
-			var ids, replicas, leaders []int
+			var ids []int32
+			var replicas, leaders []int
 			for _, n := range s.Nodes {
-				ids = append(ids, int(n.ID))
+				ids = append(ids, n.ID)
 				replicas = append(replicas, n.Replicas)
 				leaders = append(leaders, n.PreferredLeaders)
 			}
@@ -50,7 +51,7 @@ func waitBalanced(t *testing.T, observer *cluster.Node, nodes ...int32) {
 			switch {
 			case len(s.Running)+len(s.Planned) > 0:
 				return fmt.Errorf("got running moves %+v and %d planned moves, want none", s.Running, len(s.Planned))
-			case len(ids) != len(nodes):
+			case !slices.Equal(slices.Sorted(slices.Values(ids)), slices.Sorted(slices.Values(nodes))):
 				return fmt.Errorf("got nodes %v, want %v", ids, nodes)
 			}
 			return checkEvenPlacement(ids, replicas, leaders)
@@ -59,7 +60,7 @@ func waitBalanced(t *testing.T, observer *cluster.Node, nodes ...int32) {
 
 // checkEvenPlacement returns an error if the replica or preferred leader counts of the nodes differ
 // by more than one.
-func checkEvenPlacement[ID int | int32](nodes []ID, replicas, leaders []int) error {
+func checkEvenPlacement(nodes []int32, replicas, leaders []int) error {
 	if slices.Max(replicas)-slices.Min(replicas) > 1 {
 		return fmt.Errorf("nodes %v host %v replicas, want a difference of at most 1", nodes, replicas)
 	}

@@ -337,8 +337,10 @@ func TestCommittedOffsetsSurviveCompaction(t *testing.T) {
 				want[p] += int64(p) + 1
 				offsets.AddOffset("t", p, want[p], -1)
 			}
-			if _, err := c.Admin().CommitOffsets(polltest.Context(t), "g", offsets); err != nil {
-				t.Fatal(err)
+
+			// CommitAllOffsets also returns the errors of individual partitions.
+			if err := c.Admin().CommitAllOffsets(polltest.Context(t), "g", offsets); err != nil {
+				t.Fatalf("commit the offsets: %v", err)
 			}
 		}
 	}
