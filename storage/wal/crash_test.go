@@ -56,6 +56,10 @@ func newTestStore(t *testing.T) (s *Store, states []storage.State) {
 	return s, states
 }
 
+// disableGrowth makes s flush each buffer as soon as it is due, after the previous flush. The
+// writes that start a flush then do not depend on the speed of the disk.
+func disableGrowth(s *Store) { s.growthTime = 0 }
+
 // appendToAll appends one entry of size bytes to every replica.
 func appendToAll(t *testing.T, s *Store, states []storage.State, size int) {
 	t.Helper()
@@ -229,6 +233,7 @@ func expectRecoveredLogs(t *testing.T, scenario, dir string, size int, want []ui
 func TestAcknowledgedWritesSurviveCrash(t *testing.T) {
 	for _, writes := range []int{0, 1, 7, 900} {
 		s, states := newTestStore(t)
+		disableGrowth(s) // the last write must not start a flush
 		for range writes {
 			appendToAll(t, s, states, 3000)
 		}

@@ -34,8 +34,9 @@ func TestWriteNodeRecordSizes(t *testing.T) {
 
 // The test continuously trims as much as it appends.
 func TestDeletionsKeepUpWithABusyStore(t *testing.T) {
-	s, states := newTestStore(t)
 	const retain, entryBytes = 8000, 37 // including the header
+	s, states := newTestStore(t)
+	disableGrowth(s) // a slow flush must not leave most entries in the buffer
 
 	for range 600 {
 		appendAndTrim(t, s, &states[0], 500, retain)
