@@ -18,6 +18,10 @@ import (
 // Inspect opens the store in dir read-only, with the same verification and errors as Open. It fails
 // if the directory is in use. wal may be nil. The caller must close the store.
 //
+// The exception is a newest value log file that is damaged after a crash. Open reads all its live
+// entries and marks the affected replicas suspect, whereas an inspected store reports such an entry
+// only when it is read, as by storage.Verify.
+//
 // Inspect never modifies dir. Because Badger repairs, truncates and deletes files on open, it is
 // given a temporary shadow directory, with symlinks to the large files and copies of the valid part
 // of each memtable log (a few MiB).

@@ -9,12 +9,17 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io/fs"
+	"maps"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
 	"testing"
 
 	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/badger/files"
 	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 )
 
@@ -49,8 +54,8 @@ func describeDir(t *testing.T, dir string) string {
 }
 
 // inspectContents describes a store through Inspect and checks that it is unmodified. The
-// description is empty if the store is unreadable.
-func inspectContents(t *testing.T, dir string) (contents string, suspect int) {
+// description is empty if the store is unreadable. The suspect replicas are sorted.
+func inspectContents(t *testing.T, dir string) (contents string, suspect []storage.ReplicaID) {
 	t.Helper()
 	before := describeDir(t, dir)
 	defer func() {
@@ -61,7 +66,7 @@ func inspectContents(t *testing.T, dir string) (contents string, suspect int) {
 
 	s, err := Inspect(dir, nil)
 	if unreadable := (*storage.UnreadableError)(nil); errors.As(err, &unreadable) && unreadable.Dir == dir {
-		return "", 0
+		return "", nil
 	}
 	if err != nil {
 		t.Fatal(err)
@@ -71,20 +76,22 @@ func inspectContents(t *testing.T, dir string) (contents string, suspect int) {
 	if err := s.Write([]storage.Append{newLogGenerator(99, 8, 100).nextAppend(1)}); err == nil {
 		t.Error("Write succeeded on a read-only store")
 	}
-	return describeContents(t, s), len(s.SuspectReplicas())
+	return describeContents(t, s), slices.Sorted(maps.Keys(s.SuspectReplicas()))
 }
 
 // Inspect and Open return the same contents for an intact store.
 func TestInspectMatchesOpen(t *testing.T) {
 	longtest.Require(t)
+	t.Setenv("TMPDIR", t.TempDir()) // other processes also create shadow directories
+
 	for name, dir := range map[string]string{"closed": closedStore(t), "killed": killedStore(t), "empty": t.TempDir()} {
 		contents, suspect := inspectContents(t, dir)
 		s := mustOpen(t, dir)
 		if want := describeContents(t, s); contents != want {
 			t.Errorf("%s: Inspect found\n%s\nwant\n%s", name, contents, want)
 		}
-		if suspect != 0 {
-			t.Errorf("%s: Inspect found %d suspect replicas, want 0", name, suspect)
+		if len(suspect) > 0 {
+			t.Errorf("%s: Inspect found suspect replicas %v, want none", name, suspect)
 		}
 
 		if _, err := Inspect(dir, nil); err == nil {
@@ -109,23 +116,9 @@ func TestInspectDoesNotModifyCorruptStore(t *testing.T) {
 		for _, kind := range c.kinds {
 			dir := original.copyToTempDir(t)
 			where := original.flipRandomBit(t, dir, kind, random)
+			compareInspectWithOpen(t, fmt.Sprintf("%s: flipped %s", c.name, where), dir, want)
 
-			contents, suspect := inspectContents(t, dir)
-			s, err := Open(testOptions(t, dir))
-			foundUnreadable := contents == "" && suspect == 0
-			if (err != nil) != foundUnreadable {
-				t.Errorf("%s: flipped %s: Open returned %v, Inspect found %q", c.name, where, err, contents)
-			}
-			if err == nil {
-				now := describeContents(t, s)
-				noSuspects := suspect == 0 && len(s.SuspectReplicas()) == 0
-				if noSuspects && contents != now && contents != want {
-					t.Errorf("%s: %s was flipped: Open finds %s, Inspect %s", c.name, where, now, contents)
-				}
-				mustClose(t, s)
-			}
-
-			// Other kinds of damage must not make Inspect modify the directory either.
+			// A single bit rarely makes a replica suspect, so also damage whole files.
 			for damage, corrupt := range map[string]func(path string) error{
 				"removed":     os.Remove,
 				"emptied":     func(path string) error { return os.Truncate(path, 0) },
@@ -136,12 +129,70 @@ func TestInspectDoesNotModifyCorruptStore(t *testing.T) {
 				},
 			} {
 				dir := original.copyToTempDir(t)
-				files, _ := filepath.Glob(filepath.Join(dir, kind))
-				if err := corrupt(files[0]); err != nil {
+				paths, _ := filepath.Glob(filepath.Join(dir, kind))
+				if err := corrupt(paths[0]); err != nil {
 					t.Fatalf("%s: %s: %v", c.name, damage, err)
 				}
-				inspectContents(t, dir)
+				compareInspectWithOpen(t, fmt.Sprintf("%s: %s: %s", c.name, kind, damage), dir, want)
 			}
 		}
 	}
+}
+
+// The corrupt entry is not in the log tail, so Inspect does not read it while loading the store.
+func TestInspectReportsCorruptValueAfterCrash(t *testing.T) {
+	dir := populatedDir(t)
+	intact, _ := inspectContents(t, dir)
+
+	corruptEntries(t, valueLogFile(t, dir), crashEntry(2, 11))
+	markCrashed(t, dir)
+
+	compareInspectWithOpen(t, "corrupt entry of replica 2", dir, intact)
+}
+
+// compareInspectWithOpen inspects and then opens a corrupt store, and checks that the results
+// agree. intact describes the contents before the corruption. Failure messages start with scenario.
+func compareInspectWithOpen(t *testing.T, scenario, dir, intact string) {
+	t.Helper()
+	contents, suspect := inspectContents(t, dir)
+	foundUnreadable := contents == "" && len(suspect) == 0
+
+	s, err := Open(testOptions(t, dir))
+	if (err != nil) != foundUnreadable {
+		t.Errorf("%s: Open returned %v, but Inspect found %q and suspect replicas %v", scenario, err, contents, suspect)
+	}
+	if err != nil {
+		return
+	}
+	defer mustClose(t, s)
+
+	causes := s.SuspectReplicas()
+	want := slices.Sorted(maps.Keys(causes))
+	if slices.Equal(suspect, want) {
+		if opened := describeContents(t, s); contents != opened && contents != intact {
+			t.Errorf("%s: Inspect found\n%s\nwant, like Open,\n%s", scenario, contents, opened)
+		}
+		return
+	}
+
+	// After a crash, only Open verifies a damaged newest value log file, and then retains its
+	// marker. Reads of the inspected store must report the same replicas instead.
+	found := slices.Clone(suspect)
+	if files.Newest(dir, "*"+unverifiedSuffix) != "" {
+		found = append(found, replicasWithCorruptReads(contents)...)
+		slices.Sort(found)
+	}
+	if !slices.Equal(found, want) {
+		t.Errorf("%s: Inspect found corrupt replicas %v (suspect: %v), want %v like Open (causes: %v)",
+			scenario, found, suspect, want, causes)
+	}
+}
+
+// replicasWithCorruptReads returns the replicas for which describeContents reported corruption.
+func replicasWithCorruptReads(contents string) (replicas []storage.ReplicaID) {
+	for _, match := range regexp.MustCompile(`corrupted\n.*Replica:(\d+)`).FindAllStringSubmatch(contents, -1) {
+		id, _ := strconv.Atoi(match[1])
+		replicas = append(replicas, storage.ReplicaID(id))
+	}
+	return replicas
 }

@@ -54,7 +54,7 @@ func TestMergeCombinesOldSmallPacksOnce(t *testing.T) {
 			t.Errorf("size %d: merged %d bytes of new entries, want 0", size, bytes)
 		}
 
-		// Once they are old, the small packs of replica 1 are merged, but not those of replica 2.
+		// Once they are old, replica 1's small packs are merged, but not replica 2's large ones.
 		mustClose(t, s)
 		s = openForMerging(t, s.options.Dir)
 		bytes, _ := runMergeRounds(t, s, 2)
