@@ -36,8 +36,8 @@ const (
 )
 
 const (
-	// attackTime lets the server's timeouts of 30 seconds expire twice.
-	attackTime = 70 * time.Second
+	// attackTime exceeds the time limits below, so that a starved client fails the test.
+	attackTime = 240 * time.Second
 
 	// cleanupTime covers a paused reader, which notices a disconnect only after StallTimeout.
 	cleanupTime = 35 * time.Second
@@ -54,34 +54,37 @@ const (
 // Limits for one round of a well-behaved client. They include its transfers and the node's faults.
 const (
 	promptly = 15 * time.Second
-	// afterOneUpload allows for a slow upload, which may block other requests for 30 seconds.
-	afterOneUpload = promptly + 30*time.Second
+	// slowUpload is the time for which one hostile request may occupy a slot.
+	slowUpload = 30 * time.Second
 	// afterAttack applies to requests that attackers can delay for as long as they persist.
 	afterAttack = attackTime + promptly
 )
 
-// threats lists the assignments of principals.
-var threats = []struct {
-	name               string
-	victims, attackers []string
-	mediumUploadLimit  time.Duration
-	// A waiting oversized request occupies its principal's share, and so weakens the isolation.
-	hasOversizedProducer bool
-}{
+// threat is an assignment of principals, with the resulting limits for uploads above 64 KiB.
+type threat struct {
+	name                        string
+	victims, attackers          []string
+	mediumLimit, oversizedLimit time.Duration
+}
+
+// Each hostile principal delays a request by one upload, or by two if it moves between the slots.
+// A disk stall or the victim's other requests can use up its quantum, so the limits allow for
+// several rounds.
+var threats = []threat{
 	{
 		name:    "one hostile principal",
 		victims: []string{"alice", "bob"}, attackers: []string{"mallory"},
-		mediumUploadLimit: afterOneUpload,
+		mediumLimit: promptly + slowUpload, oversizedLimit: promptly + 5*slowUpload,
 	},
 	{
 		name:    "two hostile principals", // they can occupy both over-limit slots
 		victims: []string{"alice", "bob"}, attackers: []string{"mallory", "trudy"},
-		mediumUploadLimit: afterAttack, hasOversizedProducer: true,
+		mediumLimit: promptly + 4*slowUpload, oversizedLimit: promptly + 6*slowUpload,
 	},
 	{
 		name:    "shared principal",
 		victims: []string{"alice"}, attackers: []string{"alice"},
-		mediumUploadLimit: afterAttack, hasOversizedProducer: true,
+		mediumLimit: afterAttack, oversizedLimit: afterAttack,
 	},
 }
 
@@ -95,7 +98,7 @@ type workload struct {
 	limit    time.Duration // for each round
 }
 
-func wellBehavedWorkloads(mediumUploadLimit time.Duration) []workload {
+func wellBehavedWorkloads(threat threat) []workload {
 	return []workload{
 		{
 			name: "group member", link: fastLink, pause: time.Second, limit: promptly,
@@ -106,15 +109,15 @@ func wellBehavedWorkloads(mediumUploadLimit time.Duration) []workload {
 			requests: repeatRequest(5, produceRequest(16*kib)),
 		},
 		{
-			name: "bulk producer", link: fastLink, pause: 5 * time.Second, limit: mediumUploadLimit,
+			name: "bulk producer", link: fastLink, pause: 5 * time.Second, limit: threat.mediumLimit,
 			requests: repeatRequest(3, produceRequest(mib)),
 		},
 		{
-			name: "slow producer", link: slowLink, pause: time.Second, limit: mediumUploadLimit,
+			name: "slow producer", link: slowLink, pause: time.Second, limit: threat.mediumLimit,
 			requests: []simRequest{produceRequest(512 * kib)},
 		},
 		{
-			name: "oversized producer", link: fastLink, pause: 20 * time.Second, limit: afterAttack,
+			name: "oversized producer", link: fastLink, pause: 20 * time.Second, limit: threat.oversizedLimit,
 			requests: []simRequest{produceRequest(nodeRequestMemory + mib)},
 		},
 		{
@@ -151,6 +154,11 @@ var attacks = []struct {
 		c.sendPart(nodeMaxRequestBytes, mib+c.random.IntN(mib))
 		c.link = marginalLink
 		c.write(zeros[:3*mib])
+	}},
+	{name: "uploads a medium request at the minimum rate", run: func(c *simClient) {
+		c.sendPart(2*mib, mib/2+c.random.IntN(mib/4))
+		c.link = marginalLink
+		c.write(zeros[:mib+mib/4])
 	}},
 	{name: "abandons its writes", run: func(c *simClient) {
 		c.send(repeatRequest(4, produceRequest(64*kib)))
@@ -189,10 +197,7 @@ func checkAdmission(t *testing.T, seed uint64) {
 	t.Log(threat.name)
 
 	// Each workload runs on one steady connection, and on others that vanish at a random time.
-	for _, w := range wellBehavedWorkloads(threat.mediumUploadLimit) {
-		if len(w.requests[0]) > nodeRequestMemory && !threat.hasOversizedProducer {
-			continue
-		}
+	for _, w := range wellBehavedWorkloads(threat) {
 		node.startWellBehaved(pickOne(random, threat.victims), w)
 		node.startVanishing(pickOne(random, threat.victims), w)
 	}
@@ -239,8 +244,12 @@ func checkAdmission(t *testing.T, seed uint64) {
 	if budget.classes != [numSizeClasses]sizeClassState{} {
 		t.Errorf("size classes of the idle node: got %+v, want all zero", budget.classes)
 	}
-	if slots := [2]*requestGrant{budget.overLimit, budget.secondOverLimit}; slots != [2]*requestGrant{} {
-		t.Errorf("over-limit slots of the idle node: got %v, want both free", slots)
+	holders := [2]*requestGrant{budget.overLimit.holder, budget.secondOverLimit.holder}
+	if holders != [2]*requestGrant{} {
+		t.Errorf("over-limit slots of the idle node: got %v, want both free", holders)
+	}
+	if waiters := len(budget.slotWaiters); waiters != 0 {
+		t.Errorf("waiters for a slot on the idle node: got %d, want 0", waiters)
 	}
 }
 

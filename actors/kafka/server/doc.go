@@ -33,6 +33,8 @@
 //     requests fill it and wait for each other forever (TestLargeRequestsDoNotDeadlock).
 //   - A second slot serves another tenant, for requests of up to half of the budget. Otherwise, one
 //     tenant blocks the rest by stalling in the first (TestTenantIsolationOversizedRequest).
+//   - These two slots serve tenants round-robin. Otherwise, the tenants with the most connections
+//     occupy them indefinitely (TestOverLimitSlotServesTenantsRoundRobin).
 //   - Small requests other than Produce have a reserve of 1/8. Otherwise, writes that wait for a
 //     commit block heartbeats (TestReserveAdmitsHeartbeatToFullBudget).
 //   - A request overtakes partially received requests of a larger size class. The classes end at
@@ -95,17 +97,21 @@
 // the slots let one partial request finish. Every wait thus ends at a handler or a client. Long
 // polls can be expedited, and a client must sustain a minimum rate or is disconnected.
 //
-// Waiters are not served in order, however, so attackers that keep reconnecting can delay the size
-// classes that they fill. A single hostile tenant delays other tenants only briefly, unless they
-// send requests that are too large for the second slot. Two tenants can occupy both slots.
-// TestAdmissionUnderAttack states the resulting time limits, and checks them together with the
-// memory bounds and the release of all resources.
+// Only the over-limit slots serve their waiters in order, but any upload can use them if the other
+// tenants fill the budget. In each round, a hostile tenant occupies a slot for one quantum and at
+// most two slow uploads, regardless of its number of connections. Within a tenant, a request waits
+// for all earlier requests, so attackers that share its principal can delay the size classes that
+// they fill. TestAdmissionUnderAttack states the resulting time limits, and checks them together
+// with the memory bounds and the release of all resources.
+//
+// These limits do not cover a slot whose request has arrived and waits in its handler, such as a
+// JoinGroup. It retains the slot for as long as its tenant's load exceeds the limit.
 //
 // # Reading order
 //
 // Start with conn.go, read.go, request.go and write.go. Then, as needed:
 //
-//   - requests: request_budget.go, size_class.go, overload.go, http_memory.go
+//   - requests: request_budget.go, over_limit.go, size_class.go, overload.go, http_memory.go
 //   - responses: response_budget.go, pacer.go, backlog.go, expedite.go
 //   - connection limits: server.go, eviction.go, tenant.go, listener_limits.go, descriptors.go
 //   - authentication, which has its own request budget: login.go, handshake.go, revocation.go

@@ -277,7 +277,7 @@ func (c *conn) readFrame(grant *requestGrant) ([]byte, error) {
 		return protocol.ReadFrame(r, limit, func(n int) error { return c.growGrant(grant, n) })
 	}
 
-	// Acquire the memory in two steps. claimOverLimitSlot rejects a grant that holds no memory, so
+	// Acquire the memory in two steps. needsSlot can reject a grant that holds no memory, so
 	// smaller requests could starve a single large acquisition.
 	for _, n := range []int{minPreallocatedBytes, grant.size - minPreallocatedBytes} {
 		if err := c.growGrant(grant, n); err != nil {

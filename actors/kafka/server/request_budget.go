@@ -14,9 +14,10 @@ import (
 // read, await a response, or were abandoned by the client but are still executing.
 //
 // A request acquires memory incrementally as it arrives, so partial requests could deadlock. One
-// request may therefore exceed the limit, and another only after usage is within the limit again.
-// Small requests other than Produce have an additional reserve, so that a saturating load cannot
-// block them. The limit applies to each tenant's load; see fairshare.Usage.Load.
+// request may therefore exceed the limit, and another only after usage is within the limit again
+// (see over_limit.go). Small requests other than Produce have an additional reserve, so that a
+// saturating load cannot block them. The limit applies to each tenant's load; see
+// fairshare.Usage.Load.
 //
 // A slow sender would hold memory that other requests need. Smaller requests can overtake it (see
 // size_class.go), and its connection is closed if it stays too slow while there are waiters.
@@ -30,8 +31,10 @@ type requestBudget struct {
 	mu              sync.Mutex
 	usage           fairshare.Usage
 	httpUsage       fairshare.Usage            // the part of usage that HTTP requests hold
-	overLimit       *requestGrant              // the request allowed to exceed the limit
-	secondOverLimit *requestGrant              // like overLimit, for another tenant
+	overLimit       overLimitSlot              // allows one request to exceed the limit
+	secondOverLimit overLimitSlot              // like overLimit, for another tenant
+	slotWaiters     map[*requestGrant]struct{} // requests that were denied an over-limit slot
+	lastTicket      uint64                     // the highest requestGrant.ticket
 	changed         chan struct{}              // closed when memory is released; nil without waiters
 	arriving        map[*requestGrant]struct{} // partially received requests
 	lastSlowCheck   time.Time                  // time of the last check for slow senders
@@ -71,6 +74,7 @@ type requestGrant struct {
 	sampled      bool  // lastReceived is valid
 
 	blockingTime time.Duration // time spent blocking other requests while not blocked itself
+	ticket       uint64        // orders requests by their first wait for a slot; 0 before it
 }
 
 // acquire adds n bytes to the grant, blocking until they are available. It returns false if the
@@ -131,6 +135,7 @@ func (g *requestGrant) tryAcquire(n int64) <-chan struct{} {
 		return b.changed
 	}
 
+	delete(b.slotWaiters, g)
 	g.addLocked(n)
 	return nil
 }
@@ -156,33 +161,6 @@ func (g *requestGrant) admitLocked(n, limit int64) bool {
 
 // tenantLoad returns the usage that counts against the limit for g. The caller must hold the budget's mutex.
 func (g *requestGrant) tenantLoad() int64 { return g.budget.usage.Load(g.tenant, g.budget.limit) }
-
-// claimOverLimitSlot reports whether g may exceed the limit, and claims a slot if one is free. One
-// request that already holds memory is allowed to, so that such requests cannot wait for each other
-// forever. Its tenant could stall it, so one request of another tenant is also allowed to, if its
-// size is at most half of the limit.
-func (g *requestGrant) claimOverLimitSlot() bool {
-	b := g.budget
-	sameTenant := func(other *requestGrant) bool { return other != nil && other.tenant == g.tenant }
-
-	switch {
-	case g.bytes == 0:
-		// A request without memory cannot be part of a deadlock.
-	case sameTenant(b.overLimit) || sameTenant(b.secondOverLimit):
-		// A tenant holds at most one slot.
-	case b.overLimit == nil:
-		b.overLimit = g
-	case b.secondOverLimit == nil && int64(g.size) <= b.limit/2:
-		b.secondOverLimit = g
-	}
-	return g.isOverLimit()
-}
-
-// isOverLimit reports whether g holds one of the budget's two over-limit slots. The slot of a size
-// class does not count. The caller must hold the budget's mutex.
-func (g *requestGrant) isOverLimit() bool {
-	return g.budget.overLimit == g || g.budget.secondOverLimit == g
-}
 
 // resize sets the grant to n bytes without blocking, because the memory is already allocated.
 func (g *requestGrant) resize(n int64) {
@@ -235,6 +213,8 @@ func (g *requestGrant) release() {
 	defer b.mu.Unlock()
 
 	delete(b.arriving, g) // in case the request was never fully received
+	delete(b.slotWaiters, g)
+	g.waiting = false
 	g.addLocked(-g.bytes)
 	b.notifyReleased(g)
 }
@@ -252,16 +232,10 @@ func (b *requestBudget) notifyReleased(g *requestGrant) {
 	b.wakeWaiters()
 }
 
-// wakeWaiters frees the over-limit slots that are no longer needed and wakes all waiters. The
+// wakeWaiters reassigns the over-limit slots that are no longer needed and wakes all waiters. The
 // caller must hold b.mu.
 func (b *requestBudget) wakeWaiters() {
-	// A slot remains claimed after its request has arrived. Otherwise, one request after another
-	// could exceed the limit before any of them released memory.
-	for _, slot := range [...]**requestGrant{&b.overLimit, &b.secondOverLimit} {
-		if holder := *slot; holder != nil && (holder.bytes == 0 || holder.tenantLoad() <= b.limit) {
-			*slot = nil
-		}
-	}
+	b.reassignSlots()
 
 	if b.changed != nil {
 		close(b.changed)

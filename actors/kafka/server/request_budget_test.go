@@ -98,7 +98,7 @@ func TestRequestsOvertakeStalledLargerRequests(t *testing.T) {
 		for _, c := range all {
 			c.release()
 		}
-		if b.inUse() != 0 || b.overLimit != nil || b.classes != [numSizeClasses]sizeClassState{} {
+		if b.inUse() != 0 || b.overLimit.holder != nil || b.classes != [numSizeClasses]sizeClassState{} {
 			t.Fatalf("leaked %d bytes; class state %+v", b.inUse(), b.classes)
 		}
 	})
