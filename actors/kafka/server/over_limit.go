@@ -134,7 +134,8 @@ func (b *requestBudget) reassignSlots() {
 	case second.isHeldBy(next.tenant):
 		// A tenant cannot hold both slots, but skipping it could starve its requests that are too
 		// large for the second. Its current request moves instead, and the round-robin pauses.
-		first.holder, second.holder = second.holder, nil
+		first.holder = second.holder
+		second.holder = nil
 	default:
 		first.assign(next)
 	}
