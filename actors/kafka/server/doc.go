@@ -35,6 +35,8 @@
 //     tenant blocks the rest by stalling in the first (TestTenantIsolationOversizedRequest).
 //   - These two slots serve tenants round-robin. Otherwise, the tenants with the most connections
 //     occupy them indefinitely (TestOverLimitSlotServesTenantsRoundRobin).
+//   - A request that waits for a rebalance vacates its slot. Otherwise, it blocks all uploads until
+//     the rebalance ends (TestParkedRequestVacatesOverLimitSlot).
 //   - Small requests other than Produce have a reserve of 1/8. Otherwise, writes that wait for a
 //     commit block heartbeats (TestReserveAdmitsHeartbeatToFullBudget).
 //   - A request overtakes partially received requests of a larger size class. The classes end at
@@ -83,7 +85,9 @@
 // Every exception to the request budget is a fixed fraction of it or a single request. With a limit
 // of L, request buffers therefore take at most 8/7 of L and its reserve, two allowances of L/8, and
 // four slots: socket.request.max.bytes, L/2, 2 MiB and 64 KiB. An over-limit slot is freed only
-// when its memory is released or fits the limit, so the excess cannot accumulate.
+// when its memory is released or fits the limit, so the excess cannot accumulate. Requests that
+// vacate a slot to wait in their handlers are the exception. They retain less than 128 KiB per
+// tenant, because the tenant loses its access to the slots at 64 KiB.
 //
 // Fetch responses and the backlog take at most 8/7 of their budgets. These limits are soft: a
 // single batch can exceed its grant, and a response can exceed its backlog reservation. Each
@@ -103,9 +107,6 @@
 // for all earlier requests, so attackers that share its principal can delay the size classes that
 // they fill. TestAdmissionUnderAttack states the resulting time limits, and checks them together
 // with the memory bounds and the release of all resources.
-//
-// These limits do not cover a slot whose request has arrived and waits in its handler, such as a
-// JoinGroup. It retains the slot for as long as its tenant's load exceeds the limit.
 //
 // # Reading order
 //

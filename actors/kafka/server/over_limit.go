@@ -19,6 +19,10 @@ import (
 // many fast requests would wait for another tenant's slow upload before each of them.
 const slotQuantum = time.Second
 
+// maxParkedBytes limits the memory that a tenant's requests retain after they vacate a slot to wait
+// in their handlers. It exceeds the maximum size of a client ID, which a JoinGroup retains.
+const maxParkedBytes = 64 << 10
+
 // overLimitSlot is the permission for one request to exceed the limit of a requestBudget.
 type overLimitSlot struct {
 	holder     *requestGrant // nil if the slot is free
@@ -67,6 +71,22 @@ func (g *requestGrant) needsSlot() bool {
 	return g.bytes > 0 || !g.small && g.budget.usage.IsBelowAverage(g.tenant)
 }
 
+// parkIfOverLimit lets g vacate its slot at the start of a wait whose duration the client controls.
+// Otherwise, the requests that fill the budget could not finish before that wait ends. The memory
+// that g retains may exceed the limit, so it counts against maxParkedBytes instead.
+func (g *requestGrant) parkIfOverLimit() {
+	if g.isOverLimit() && g.bytes <= maxParkedBytes {
+		g.parked = true
+		g.budget.parkedUsage.Add(g.tenant, g.bytes)
+	}
+}
+
+// hasParkedTooMuch reports whether g's tenant is excluded from the slots until its parked requests
+// release memory.
+func (g *requestGrant) hasParkedTooMuch() bool {
+	return g.budget.parkedUsage.Used(g.tenant) >= maxParkedBytes
+}
+
 // mayUseSecondSlot reports whether the second slot accepts g. A tenant holds at most one slot.
 func (g *requestGrant) mayUseSecondSlot() bool {
 	return int64(g.size) <= g.budget.limit/2 && !g.budget.overLimit.isHeldBy(g.tenant)
@@ -79,6 +99,8 @@ func (g *requestGrant) claimOverLimitSlot() bool {
 	b := g.budget
 	switch {
 	case g.isOverLimit() || !g.needsSlot():
+	case g.hasParkedTooMuch():
+		b.addSlotWaiter(g)
 	case b.overLimit.holder == nil && !b.secondOverLimit.isHeldBy(g.tenant):
 		b.overLimit.assign(g)
 	case b.secondOverLimit.holder == nil && g.mayUseSecondSlot():
@@ -107,6 +129,9 @@ func (b *requestBudget) addSlotWaiter(g *requestGrant) {
 func (g *requestGrant) retainsSlot() bool {
 	if g.waiting {
 		return true // g has not used the slot yet
+	}
+	if g.parked {
+		return false
 	}
 
 	// The rest of the request counts, so that it does not wait for a slot at each step.
@@ -155,7 +180,7 @@ func (b *requestBudget) nextWaiter(slot *overLimitSlot) (next *requestGrant) {
 	first := slot.firstTenant()
 	for g := range b.slotWaiters {
 		eligible := !g.isOverLimit() && (slot == &b.overLimit || g.mayUseSecondSlot())
-		if eligible && (next == nil || g.precedes(next, first)) {
+		if eligible && (next == nil || g.precedes(next, first)) && !g.hasParkedTooMuch() {
 			next = g
 		}
 	}

@@ -104,3 +104,63 @@ func TestOverLimitSlotRetainedUntilRequestFits(t *testing.T) {
 		t.Errorf("holder of the first slot: got %p, want the partially received request %p", got, g)
 	}
 }
+
+// parkInSlot returns a request that has exceeded the full budget, and then retains only the given
+// bytes, like a JoinGroup that waits for a rebalance.
+func parkInSlot(t *testing.T, b *requestBudget, tenant fairshare.ID, retained int64) *requestGrant {
+	t.Helper()
+	g := beginPartial(b, tenant, oversizedBytes)
+	if !acquireRest(g) {
+		t.Fatal("request before its wait: got a wait for memory, want the free slot")
+	}
+
+	b.endReceive(g)
+	g.shrink(retained)
+	return g
+}
+
+func TestParkedRequestVacatesOverLimitSlot(t *testing.T) {
+	const tenant, clientIDBytes = 1, 20
+	b := &requestBudget{limit: slotTestLimit}
+	upload := beginPartial(b, tenant, oversizedBytes)
+	upload.resize(slotTestLimit)
+
+	parkInSlot(t, b, tenant, clientIDBytes)
+
+	if !acquireRest(upload) {
+		t.Error("upload that fills the budget: got a wait, want the slot of the parked request")
+	}
+}
+
+// Parked requests retain memory above the limit, which must not accumulate.
+func TestParkedMemoryExcludesOnlyItsTenantFromSlots(t *testing.T) {
+	const hostile, other = 1, 2
+	b := &requestBudget{limit: slotTestLimit}
+	hostileUpload := beginPartial(b, hostile, oversizedBytes)
+	hostileUpload.resize(slotTestLimit)
+	otherUpload := beginPartial(b, other, oversizedBytes)
+
+	parked := parkInSlot(t, b, hostile, maxParkedBytes/2)
+	parkInSlot(t, b, hostile, maxParkedBytes/2)
+
+	if acquireRest(hostileUpload) {
+		t.Fatal("upload of the tenant at maxParkedBytes: got a slot, want a wait")
+	}
+	if !acquireRest(otherUpload) {
+		t.Fatal("upload of another tenant: got a wait, want the free slot")
+	}
+
+	// The tenant is also excluded from a slot that is released while it waits.
+	otherUpload.release()
+
+	if acquireRest(hostileUpload) {
+		t.Fatal("upload of the tenant at maxParkedBytes: got the released slot, want a wait")
+	}
+
+	// The end of a wait restores the tenant's access.
+	parked.release()
+
+	if !acquireRest(hostileUpload) {
+		t.Error("upload of the tenant below maxParkedBytes: got a wait, want the free slot")
+	}
+}

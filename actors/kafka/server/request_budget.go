@@ -31,6 +31,7 @@ type requestBudget struct {
 	mu              sync.Mutex
 	usage           fairshare.Usage
 	httpUsage       fairshare.Usage            // the part of usage that HTTP requests hold
+	parkedUsage     fairshare.Usage            // the part of usage that parked grants hold
 	overLimit       overLimitSlot              // allows one request to exceed the limit
 	secondOverLimit overLimitSlot              // like overLimit, for another tenant
 	slotWaiters     map[*requestGrant]struct{} // requests that were denied an over-limit slot
@@ -70,6 +71,7 @@ type requestGrant struct {
 	receiving    bool  // bytes count as unfinished in the size class
 	waiting      bool  // blocked on the budget, so the client is not at fault for the delay
 	waited       bool  // waiting was set at some point since the last slow sender check
+	parked       bool  // vacated an over-limit slot to wait in its handler
 	lastReceived int64 // value of received at the last slow sender check
 	sampled      bool  // lastReceived is valid
 
@@ -175,13 +177,14 @@ func (g *requestGrant) resize(n int64) {
 	}
 }
 
-// shrink reduces the grant to at most n bytes.
+// shrink reduces the grant of a dispatched request to at most n bytes.
 func (g *requestGrant) shrink(n int64) {
 	b := g.budget
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if n < g.bytes {
 		g.addLocked(n - g.bytes)
+		g.parkIfOverLimit()
 		b.notifyReleased(g)
 	}
 }
@@ -203,6 +206,9 @@ func (g *requestGrant) addLocked(n int64) {
 	if g.receiving {
 		g.classState().unfinished += n
 	}
+	if g.parked {
+		g.budget.parkedUsage.Add(g.tenant, n)
+	}
 	g.budget.counters.Acquire(inflight.RequestBytes, n)
 }
 
@@ -221,12 +227,12 @@ func (g *requestGrant) release() {
 
 // notifyReleased wakes all waiters after g released memory. The caller must hold b.mu.
 func (b *requestBudget) notifyReleased(g *requestGrant) {
-	// A parked request, such as a waiting JoinGroup, has returned most of its memory but retains a
-	// few bytes until its wait ends. It gives up the slot of its size class so that other requests
-	// can use it. The retained bytes remain bounded, because overtaking stops if they fill the
-	// budget.
-	parked := !g.receiving && g.bytes < int64(g.size)
-	if class := g.classState(); class.overLimit == g && (g.bytes == 0 || parked) {
+	// A request with a long wait, such as a JoinGroup, has returned most of its memory but retains
+	// a few bytes until its wait ends. It gives up the slot of its size class so that other
+	// requests can use it. The retained bytes remain bounded, because overtaking stops if they fill
+	// the budget.
+	shrunk := !g.receiving && g.bytes < int64(g.size)
+	if class := g.classState(); class.overLimit == g && (g.bytes == 0 || shrunk) {
 		class.overLimit = nil
 	}
 	b.wakeWaiters()
