@@ -2,12 +2,14 @@ package troupe;
 
 import java.util.List;
 import java.util.Optional;
+import java.util.concurrent.atomic.AtomicReference;
 import java.util.stream.Collectors;
 import kafka.cluster.Partition;
 import kafka.server.ReplicaManager;
 import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.common.config.ConfigResource;
 import org.apache.kafka.common.message.ListOffsetsRequestData;
+import org.apache.kafka.common.protocol.Errors;
 import org.apache.kafka.common.requests.ListOffsetsRequest;
 import org.apache.kafka.common.requests.ListOffsetsResponse;
 import org.apache.kafka.common.requests.MetadataResponse;
@@ -81,8 +83,15 @@ public final class ReplicaViews {
         var partition = new ListOffsetsRequestData.ListOffsetsPartition()
             .setPartitionIndex(id.partition()).setTimestamp(timestamp);
         var topic = new ListOffsetsRequestData.ListOffsetsTopic().setName(id.topic()).setPartitions(List.of(partition));
-        ListOffsetsResponse response = node.call(new ListOffsetsRequestData()
-            .setReplicaId(ListOffsetsRequest.DEBUGGING_REPLICA_ID).setTopics(List.of(topic)));
-        return Wire.checked(response).topics().get(0).partitions().get(0).offset();
+        var request = new ListOffsetsRequestData()
+            .setReplicaId(ListOffsetsRequest.DEBUGGING_REPLICA_ID).setTopics(List.of(topic));
+
+        // Kafka's tests read a log object, which always exists. A restarted replica rejects requests for a moment.
+        var response = new AtomicReference<ListOffsetsResponse>();
+        Calls.await("the replica of " + id + " on node " + node.id, () -> {
+            response.set(node.call(request));
+            return !response.get().errorCounts().containsKey(Errors.NOT_LEADER_OR_FOLLOWER);
+        });
+        return Wire.checked(response.get()).topics().get(0).partitions().get(0).offset();
     }
 }
