@@ -96,7 +96,7 @@ func (m *model) submitCommand(c metadata.Command) error {
 	for p := range allPartitions(image) {
 		for _, r := range p.Replicas {
 			if rejected := image.CheckNodeEligible(r.Node); r.ID >= before && rejected != nil {
-				m.rt.Fatalf("command %+v placed replica %+v on an ineligible node: %v", c, r, rejected)
+				m.rt.Fatalf("command %s placed replica %+v on an ineligible node: %v", formatCommands(c), r, rejected)
 			}
 		}
 	}
@@ -420,7 +420,7 @@ func (m *model) checkConverged() {
 		m.rt.Fatalf("got planned moves %+v, want none", out.Status.Planned)
 	}
 	if len(out.Commands) > 0 {
-		m.rt.Fatalf("got commands %+v, want none", out.Commands)
+		m.rt.Fatalf("got commands [%s], want none", formatCommands(out.Commands...))
 	}
 	if image.Meta.IsReconfiguring() {
 		m.rt.Fatalf("the metadata group is still reconfiguring: %+v", image.Meta)

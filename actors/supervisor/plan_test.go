@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"testing"
 
 	"pgregory.net/rapid"
@@ -85,8 +86,22 @@ func (tc *testCluster) applyCommand(c metadata.Command) metadata.Result {
 func (tc *testCluster) mustApply(c metadata.Command) {
 	tc.t.Helper()
 	if r := tc.applyCommand(c); r.Err != nil {
-		tc.t.Fatalf("command %+v was rejected: %v", c, r.Err)
+		tc.t.Fatalf("command %s was rejected: %v", formatCommands(c), r.Err)
 	}
+}
+
+// formatCommands returns the commands as JSON, because %+v prints only the addresses of their
+// operations.
+func formatCommands(commands ...metadata.Command) string {
+	var all []string
+	for _, c := range commands {
+		text, err := metadata.Marshal(&c)
+		if err != nil {
+			text = []byte(err.Error())
+		}
+		all = append(all, string(text))
+	}
+	return strings.Join(all, ", ")
 }
 
 func (tc *testCluster) createTopic(name string, placement ...[]metadata.NodeID) {

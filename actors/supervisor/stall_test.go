@@ -97,7 +97,8 @@ func TestMetadataVoterTargetFails(t *testing.T) {
 			h.mustApply(c)
 		}
 		if !h.image().Meta.IsReconfiguring() {
-			t.Fatalf("got commands %+v, want a reassignment of the metadata Raft group", out.Commands)
+			t.Fatalf("got commands [%s], want a reassignment of the metadata Raft group",
+				formatCommands(out.Commands...))
 		}
 
 		h.down[4] = true // before it is a voter
