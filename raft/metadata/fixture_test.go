@@ -103,7 +103,7 @@ func (f *fixture) mustReject(c Command) *protocol.Error {
 	r := f.apply(c)
 
 	if r.Err == nil {
-		f.t.Fatalf("command was accepted, want an error: %+v", c)
+		f.t.Fatalf("command was accepted, want an error: %.500s", mustEncode(f.t, c)[1:]) // without the version
 	}
 	if !before.cloneAt(f.index).Equal(f.m.Image()) {
 		f.t.Fatalf("rejected command (%v) changed the image", r.Err)
