@@ -154,8 +154,9 @@ func TestFullLinkPausesOnlyItsFollower(t *testing.T) {
 		g.drain()
 	}
 
-	if status := leader.replica.Status(); status.Commit != status.Last || status.Role != Leader {
-		t.Errorf("got leader status %+v, want all entries committed", status)
+	g.requireRole(leader, Leader)
+	if status := leader.replica.Status(); status.Commit != status.Last {
+		t.Errorf("got commit index %d, want the last index, %d", status.Commit, status.Last)
 	}
 	if got := follower.replica.Status().Elections; got != 0 {
 		t.Errorf("the paused follower started %d elections, want 0", got)

@@ -222,6 +222,10 @@ func TestTransferAbortsIfTransfereeUnresponsive(t *testing.T) {
 	g.mustStep(g.members[1], stale)
 	g.processReady(g.members[1])
 	g.runTicks(5)
+
+	if got := g.members[1].replica.Status().Elections; got != 0 {
+		t.Errorf("the transferee started %d elections after a stale MsgTimeoutNow, want 0", got)
+	}
 	g.requireRole(leader, Leader)
 	if got := leader.replica.Status().Applied; got != last {
 		t.Fatalf("got applied index %d after the stale MsgTimeoutNow, want %d", got, last)
