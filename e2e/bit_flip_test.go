@@ -24,7 +24,13 @@ func TestBitFlipsHeal(t *testing.T) {
 	longtest.Require(t)
 	t.Parallel()
 
-	rounds := [][]string{{"*.sst", "MANIFEST"}, {"*.vlog", "extents/*", "KEYREGISTRY", "*"}}
+	// In the other storage modes, a node may have no extent file.
+	bulkFiles := "extents/*"
+	if os.Getenv("E2E_EXTENTS") != "" {
+		bulkFiles = "*.vlog"
+	}
+
+	rounds := [][]string{{"*.sst", "MANIFEST"}, {"*.vlog", bulkFiles, "KEYREGISTRY", "*"}}
 	flips := 6
 	if os.Getenv("E2E_LONG") != "" {
 		for ; flips < longFlips; flips++ {

@@ -55,7 +55,8 @@ tasks:
       - for: ['off', alternate]
         cmd: >-
           E2E_EXTENTS={{.ITEM}} go test -tags long,root -count=1 -vet=off -timeout 20m ./e2e ./e2e/chaos ./e2e/disks
-          -run '^Test(PowerLoss$|OneDiskFills|AllDisksFill|KillsUnderLoad|CorruptMajority|Scrub|NodeDurable|TopicDeletion)'
+          -run
+          '^Test(PowerLoss$|OneDiskFills|AllDisksFill|KillsUnderLoad|BitFlips|CorruptMajority|Scrub|NodeDurable|TopicDeletion)'
 
   e2e:remedies:
     summary: Follow the printed remedies through 33 rounds of mistakes and faults (requires root and an idle machine)
