@@ -13,9 +13,12 @@ import (
 
 const (
 	metadataResponseBytes = 256 * kib
+	echoBytes             = 3 * mib / 2
 	// linkInterval is the time whose bytes a link transfers at once.
 	linkInterval = 100 * time.Millisecond
 )
+
+const unknownTopic = "unknown"
 
 // simRequest is an encoded request.
 type simRequest []byte
@@ -23,6 +26,13 @@ type simRequest []byte
 func heartbeatRequest() simRequest        { return encode(kmsg.NewPtrHeartbeatRequest(), 0, 1) }
 func metadataRequest() simRequest         { return encode(kmsg.NewPtrMetadataRequest(), 9, 1) }
 func produceRequest(bytes int) simRequest { return encodeProduce(bytes) }
+
+// echoedRequest returns a Produce request whose response has echoBytes, like one for unknown topics.
+func echoedRequest() simRequest {
+	partition := kmsg.ProduceRequestTopicPartition{Records: zeros[:2*mib-kib]}
+	topic := kmsg.ProduceRequestTopic{Topic: unknownTopic, Partitions: []kmsg.ProduceRequestTopicPartition{partition}}
+	return encode(&kmsg.ProduceRequest{Topics: []kmsg.ProduceRequestTopic{topic}}, 9, 1)
+}
 
 func fetchRequest(maxBytes int32) simRequest {
 	return encode(&kmsg.FetchRequest{MaxBytes: maxBytes}, 11, 1)

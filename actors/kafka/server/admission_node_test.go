@@ -35,6 +35,7 @@ type simNode struct {
 	counters *inflight.Counters
 	random   *rand.Rand // owned by the test's goroutine
 	metadata kmsg.Response
+	echo     kmsg.Response // to a Produce request for unknownTopic
 
 	attackEnd time.Time
 	clients   atomic.Int64 // running client goroutines
@@ -48,7 +49,7 @@ type simNode struct {
 
 // memoryUsage contains the bytes that the server holds for its clients.
 type memoryUsage struct {
-	requests int // being received, or waiting for the disk
+	requests int // being received, waiting for the disk, or echoed in an unsent response
 	fetches  int // built, but not completely sent
 	queued   int // Metadata responses that were built before an earlier response, and are not sent
 }
@@ -62,6 +63,7 @@ func startSimNode(t *testing.T, random *rand.Rand) *simNode {
 		counters:  &inflight.Counters{},
 		random:    random,
 		metadata:  newLargeResponse(metadataResponseBytes),
+		echo:      newLargeResponse(echoBytes),
 		attackEnd: time.Now().Add(attackTime),
 		sockets:   make(map[*simSocket]struct{}),
 	}
@@ -114,6 +116,7 @@ func (n *simNode) measure() memoryUsage {
 	for s := range n.sockets {
 		usage.requests += max(s.bufferBytes-readBufferBytes, 0) // every connection has a read buffer
 		for _, r := range s.unsent {
+			usage.requests += r.echoBytes
 			usage.fetches += r.fetchBytes
 			usage.queued += r.queuedBytes
 		}
@@ -155,7 +158,11 @@ func (n *simNode) handle(r *Request, p *Pending) {
 
 	switch body := r.Body.(type) {
 	case *kmsg.ProduceRequest:
-		n.produce(r, p, requestBytes)
+		if body.Topics[0].Topic == unknownTopic {
+			n.rejectProduce(p, response)
+		} else {
+			n.produce(r, p, requestBytes)
+		}
 	case *kmsg.FetchRequest:
 		n.setWaiting(response, body.MaxWaitMillis > 0)
 		go n.fetch(r, body, p, response)
@@ -186,6 +193,17 @@ func (n *simNode) produce(r *Request, p *Pending, bytes int) {
 		echo(r, p)
 		release()
 	})
+}
+
+// rejectProduce responds with an error for each of many partitions, without a write.
+func (n *simNode) rejectProduce(p *Pending, response *unsentResponse) {
+	n.mu.Lock()
+	response.echoBytes = echoBytes
+	n.mu.Unlock()
+
+	release := p.Hold()
+	p.Resolve(n.echo)
+	release()
 }
 
 // fetch waits for records that never arrive if the request is a long poll. Otherwise, it returns as
@@ -244,8 +262,8 @@ type simSocket struct {
 
 // unsentResponse describes a response from its request until the client has read it.
 type unsentResponse struct {
-	waiting                 bool // a long poll is in progress
-	fetchBytes, queuedBytes int
+	waiting                            bool // a long poll is in progress
+	echoBytes, fetchBytes, queuedBytes int
 }
 
 // simAddr lets the handler find the socket of a request.

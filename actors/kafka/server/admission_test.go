@@ -172,6 +172,11 @@ var attacks = []struct {
 		c.link = marginalLink
 		c.readResponses()
 	}},
+	{name: "reads the echo of a large request at the minimum rate", run: func(c *simClient) {
+		c.send(repeatRequest(1, echoedRequest()))
+		c.link = marginalLink
+		_ = c.readResponse() // fails if the server closes the connection
+	}},
 	{name: "queues responses after an endless poll", run: func(c *simClient) {
 		c.send(append(repeatRequest(1, longPollRequest(24*time.Hour)), repeatRequest(8, metadataRequest())...))
 		c.ignoreResponses()
@@ -219,7 +224,7 @@ func checkAdmission(t *testing.T, seed uint64) {
 
 	t.Logf("peak memory: %+v", peak)
 	if peak.requests > requestMemoryBound {
-		t.Errorf("request buffers: got %d bytes, want at most %d", peak.requests, requestMemoryBound)
+		t.Errorf("requests and their echoes: got %d bytes, want at most %d", peak.requests, requestMemoryBound)
 	}
 	if peak.fetches > fetchMemoryBound {
 		t.Errorf("unsent fetch responses: got %d bytes, want at most %d", peak.fetches, fetchMemoryBound)
@@ -247,6 +252,9 @@ func checkAdmission(t *testing.T, seed uint64) {
 	holders := [2]*requestGrant{budget.overLimit.holder, budget.secondOverLimit.holder}
 	if holders != [2]*requestGrant{} {
 		t.Errorf("over-limit slots of the idle node: got %v, want both free", holders)
+	}
+	if parked := budget.parkedUsage.Total(); parked != 0 {
+		t.Errorf("parked requests of the idle node: got %d bytes, want 0", parked)
 	}
 	if waiters := len(budget.slotWaiters); waiters != 0 {
 		t.Errorf("waiters for a slot on the idle node: got %d, want 0", waiters)

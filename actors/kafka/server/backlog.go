@@ -2,6 +2,7 @@ package server
 
 import (
 	"encoding/binary"
+	"errors"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -61,6 +62,13 @@ func (b *backlogBudget) reserve(t fairshare.Tenant, n int64) bool {
 	b.usage.Add(t, n)
 	b.bytes.Add(n)
 	return true
+}
+
+// isOverflowing reports whether t's load exceeds twice the limit. Reservations cannot cause that.
+func (b *backlogBudget) isOverflowing(t fairshare.Tenant) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.usage.Load(t, b.limit) > 2*b.limit
 }
 
 // add charges n bytes to t regardless of the limit. A negative value releases memory.
@@ -168,27 +176,35 @@ func (p *Pending) unreserve() int64 {
 	return n
 }
 
-// addToBacklog charges a resolved response to the backlog if earlier responses are unsent. It then
-// releases the request memory, which would otherwise be held for the entire wait. Such a response
-// contains no records, because fetches are served in order (see responseBudget).
-func (p *Pending) addToBacklog(response kmsg.Response) {
-	if p.conn == nil {
-		return
+// addToBacklog replaces p's reservation with the size of its response, which must wait for earlier
+// responses. Such a response contains no records, because fetches are served in order (see
+// responseBudget). It discards a response that overflows the backlog.
+func (p *Pending) addToBacklog() {
+	if p.response != nil {
+		p.backlogBytes = int64(protocol.ResponseMemoryBytes(p.response))
+	}
+	if p.overflowsBacklog() {
+		p.response = nil
+		p.rejectErr = errBacklogOverflow
+		p.backlogBytes = 0
 	}
 
-	queued := p.responseGrant.index != p.conn.sequence.written.Load()
-	if queued && response != nil {
-		p.backlogBytes = int64(protocol.ResponseMemoryBytes(response))
-		p.conn.backlog.bytes.Add(p.backlogBytes)
-	}
-
+	p.conn.backlog.bytes.Add(p.backlogBytes)
 	if n := p.backlogBytes - p.unreserve(); n != 0 {
 		p.conn.server.backlogBudget.add(p.requestGrant.tenant, n)
 	}
-	if queued {
-		p.responseGrant.release() // memory from GrowResponse is now charged to the backlog
-		p.releaseRequestMemory()
-	}
+}
+
+var errBacklogOverflow = errors.New("its large response would wait for earlier responses, but the memory for " +
+	"queued responses is exhausted; send large requests without pipelining, or raise the memory setting")
+
+// overflowsBacklog reports whether p's response must not be queued. reserveBacklog admits a request
+// before the size of its response is known. Many connections could therefore be admitted at once,
+// and then each queue a response that echoes a huge request. Ordinary responses are exempt, because
+// pausing their connections suffices.
+func (p *Pending) overflowsBacklog() bool {
+	echoesLargeRequest := p.bytes > maxSmallRequestBytes && p.backlogBytes > maxConnBacklogBytes
+	return echoesLargeRequest && p.conn.server.backlogBudget.isOverflowing(p.requestGrant.tenant)
 }
 
 // removeFromBacklog releases p's backlog usage after its response is sent or discarded.

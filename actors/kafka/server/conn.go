@@ -152,7 +152,7 @@ func (c *conn) close() {
 	})
 }
 
-// closeSlow closes the connection because its slow request holds memory that other requests need.
+// closeSlow closes the connection because its slow transfer holds memory that other requests need.
 func (c *conn) closeSlow() {
 	c.tooSlow.Store(true)
 	c.close()
@@ -174,6 +174,9 @@ func (c *conn) release(p *Pending) {
 	c.waiting.Add(-1)
 
 	c.removeFromBacklog(p)
+	if p.sending {
+		p.requestGrant.endSend()
+	}
 	if p.releaseBuffers != nil {
 		p.releaseBuffers()
 	}

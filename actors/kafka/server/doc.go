@@ -20,15 +20,17 @@
 //	          delayIfOverloaded   delays Produce while the node lacks CPU time
 //	          dispatch            decodes the request, queues its Pending and calls the Handler
 //	handler   ReserveResponse     acquires the response budget before it reads records
-//	          Resolve             charges the backlog budget, if earlier responses are unsent
+//	          Resolve             charges the response to the backlog or request budget
 //	writer    flush               sends the responses in order, then releases their grants
 //
-// Each rule is listed with the failure that it prevents, and a test that fails without it.
+// Each rule is listed with the failure that it prevents, and a test that fails without it. Some of
+// these tests need the build tag long.
 //
 // # Rules for requests
 //
-//   - The request budget covers a request until both its response and its work have finished.
-//     Otherwise, concurrent uploads exhaust memory (TestAdmissionUnderAttack).
+//   - The request budget covers a request until it has a response and its work has finished.
+//     Otherwise, concurrent or abandoned uploads exhaust memory (TestAdmissionUnderAttack,
+//     TestHoldRetainsRequestMemory).
 //   - One partially received request may exceed the budget, in an over-limit slot. Otherwise, such
 //     requests fill it and wait for each other forever (TestLargeRequestsDoNotDeadlock).
 //   - A second slot serves another tenant, for requests of up to half of the budget. Otherwise, one
@@ -52,7 +54,11 @@
 // # Rules for responses
 //
 //   - The response budget grants a fetch at most a quarter of its free memory. Otherwise, clients
-//     that do not read exhaust memory (TestResponseBudgetBoundsUnreadResponses).
+//     that do not read exhaust memory (TestAdmissionUnderAttack).
+//   - Any other large response replaces its request in the request budget until it is sent.
+//     Otherwise, slow readers exhaust memory (TestUnsentResponseReplacesItsRequest). It is
+//     overtaken and disconnected like a slow upload, because it would otherwise block requests for
+//     as long as its client reads (TestSlowReaderClosedAfterBlockingRequests).
 //   - A connection builds fetch responses in request order. Otherwise, later responses take the
 //     memory that the first needs (TestResponsesBuiltInRequestOrder).
 //   - Above 1/8 of the budget, the pacer limits a response to one second of its client's reading,
@@ -62,9 +68,11 @@
 //     grants six times as long (TestResponseTimeoutDependsOnRate).
 //   - The backlog budget stops pipelining when it is full. Otherwise, responses accumulate after
 //     long polls without bound (TestBacklogBoundedAcrossConnections).
+//   - At twice that budget, a large response to a large request closes its connection. Otherwise,
+//     every connection that was admitted earlier queues one (TestBacklogBoundedForLargeRequests).
 //   - A long poll is expedited if its backlog is needed or its reader stays paused. A paused reader
 //     cannot detect a disconnect, so a vanished client would otherwise hold memory until the
-//     timeout that it chose (TestBacklogReleasedAfterDisconnect).
+//     timeout that it chose (TestBacklogReleasedAfterDisconnect, TestAdmissionUnderAttack).
 //
 // # Rules for connections and a busy node
 //
@@ -87,11 +95,13 @@
 // four slots: socket.request.max.bytes, L/2, 2 MiB and 64 KiB. An over-limit slot is freed only
 // when its memory is released or fits the limit, so the excess cannot accumulate. Requests that
 // vacate a slot to wait in their handlers are the exception. They retain less than 128 KiB per
-// tenant, because the tenant loses its access to the slots at 64 KiB.
+// tenant, because the tenant loses its access to the slots at 64 KiB. Decoding can raise the
+// request in a slot to 2L, and a response that is larger than its request pauses further requests.
 //
 // Fetch responses and the backlog take at most 8/7 of their budgets. These limits are soft: a
 // single batch can exceed its grant, and a response can exceed its backlog reservation. Each
-// connection also has small buffers, and the responses that it is writing or will write next.
+// connection also has small buffers, and the responses that it is writing or will write next. Those
+// are uncharged only if they are small, or respond to a request of at most 4 KiB.
 //
 // # Why clients make progress
 //
@@ -103,7 +113,7 @@
 //
 // Only the over-limit slots serve their waiters in order, but any upload can use them if the other
 // tenants fill the budget. In each round, a hostile tenant occupies a slot for one quantum and at
-// most two slow uploads, regardless of its number of connections. Within a tenant, a request waits
+// most two slow transfers, regardless of its number of connections. Within a tenant, a request waits
 // for all earlier requests, so attackers that share its principal can delay the size classes that
 // they fill. TestAdmissionUnderAttack states the resulting time limits, and checks them together
 // with the memory bounds and the release of all resources.
@@ -113,7 +123,7 @@
 // Start with conn.go, read.go, request.go and write.go. Then, as needed:
 //
 //   - requests: request_budget.go, over_limit.go, size_class.go, overload.go, http_memory.go
-//   - responses: response_budget.go, pacer.go, backlog.go, expedite.go
+//   - responses: response_budget.go, pacer.go, unsent.go, backlog.go, expedite.go
 //   - connection limits: server.go, eviction.go, tenant.go, listener_limits.go, descriptors.go
 //   - authentication, which has its own request budget: login.go, handshake.go, revocation.go
 package server

@@ -127,7 +127,7 @@ func TestBacklogClosesSlowSender(t *testing.T) {
 	half := encode(kmsg.NewPtrDescribeConfigsRequest(), 1, 2)[:10]
 	_, address, logged, _, produced := fillBacklog(t, Options{StallTimeout: time.Hour}, kmsg.NewPtrFetchRequest(), half)
 	requirePipelining(t, address, produced)
-	polltest.Until(t, "close logged", func() bool { return strings.Contains(logged.String(), "arrived too slowly") })
+	polltest.Until(t, "close logged", func() bool { return strings.Contains(logged.String(), "transferred too slowly") })
 }
 
 // Separate periods of exhaustion do not accumulate toward closing a connection that waits in

@@ -136,7 +136,7 @@ func (g *requestGrant) retainsSlot() bool {
 
 	// The rest of the request counts, so that it does not wait for a slot at each step.
 	load := g.tenantLoad()
-	if g.receiving {
+	if g.isReceiving() {
 		load += max(int64(g.size)-g.bytes, 0)
 	}
 	return g.bytes > 0 && load > g.budget.limit

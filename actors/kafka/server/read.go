@@ -497,9 +497,10 @@ func (c *conn) logCloseReason(err error) {
 	switch {
 	case c.tooSlow.Load():
 		c.server.metrics.closedOnError.Add(1)
-		c.server.log.warn("closed client connection: request arrived too slowly while other clients waited for memory",
+		c.server.log.warn("closed client connection: request or response was transferred too slowly "+
+			"while other clients waited for memory",
 			"client", c.nc.RemoteAddr(), "listener", c.listener, "min_bytes_per_second", minContendedRate,
-			"max_receive_time", maxReceiveTime)
+			"max_blocking_time", maxBlockingTime)
 	case errors.As(err, &protocolErr):
 		c.server.metrics.closedOnError.Add(1)
 		c.server.wrongProtocolLog.warn("closed client connection: "+protocolErr.Error(), "client", c.nc.RemoteAddr(),

@@ -67,8 +67,8 @@ type Handler interface {
 // The response and the work of a request can end in either order. A Produce request can time out
 // while its records still await the disk, and a finished response can wait behind a long poll. The
 // request's resources are therefore reference-counted: the connection holds one reference until the
-// response is written or discarded, and each Hold adds another. A response that must wait for
-// earlier ones returns the request memory as soon as no Hold is active (see addToBacklog).
+// response is written or discarded, and each Hold adds another. A large or queued request returns
+// its memory earlier, as soon as it has a response and no Hold is active (see chargeResponse).
 type Pending struct {
 	done      atomic.Bool
 	response  kmsg.Response // nil once it is encoded
@@ -90,6 +90,7 @@ type Pending struct {
 	responseGrant  responseGrant // memory held in the response budget
 	releaseBuffers func()        // releases the buffers backing the response; may be nil
 	backlogBytes   int64         // response size, if it was queued after unsent responses
+	sending        bool          // the response is charged to requestGrant; see unsent.go
 	reserved       atomic.Int64  // backlog bytes reserved until the response is built
 	mayBeLarge     bool          // counted as a potentially large response
 	due            dueSignal
@@ -128,7 +129,8 @@ func (p *Pending) releaseHold() {
 	p.unref()
 }
 
-// releaseRequestMemory frees the request's memory grant unless a Hold is active.
+// releaseRequestMemory frees the request's memory grant unless a Hold is active. The part that
+// covers an unsent response remains.
 func (p *Pending) releaseRequestMemory() {
 	if p.requestGrant != nil && p.activeHolds.Load() == 0 {
 		p.requestGrant.shrink(0)
@@ -213,7 +215,7 @@ func (p *Pending) resolve(response kmsg.Response, rejectErr error) {
 
 	// The accounting must precede the close of ready, after which the writer can release p at any
 	// time.
-	p.addToBacklog(p.response)
+	p.chargeResponse()
 	if p.read != 0 {
 		p.resolved = latency.Now()
 	}

@@ -20,7 +20,8 @@ import (
 // fairshare.Usage.Load.
 //
 // A slow sender would hold memory that other requests need. Smaller requests can overtake it (see
-// size_class.go), and its connection is closed if it stays too slow while there are waiters.
+// size_class.go), and its connection is closed if it stays too slow while there are waiters. Both
+// rules also apply to the slow reader of a large response (see unsent.go).
 type requestBudget struct {
 	limit             int64
 	reserve           int64         // bytes beyond limit available to small requests
@@ -37,19 +38,19 @@ type requestBudget struct {
 	slotWaiters     map[*requestGrant]struct{} // requests that were denied an over-limit slot
 	lastTicket      uint64                     // the highest requestGrant.ticket
 	changed         chan struct{}              // closed when memory is released; nil without waiters
-	arriving        map[*requestGrant]struct{} // partially received requests
+	transfers       map[*requestGrant]struct{} // requests that are being received or sent
 	lastSlowCheck   time.Time                  // time of the last check for slow senders
 	classes         [numSizeClasses]sizeClassState
 }
 
 // maxSmallRequestBytes is the maximum size of a request that may use the reserve. minContendedRate
 // is the rate, in bytes per second, that a client must sustain while others need its memory.
-// maxReceiveTime limits the time for which a request may block them, and matches the request
+// maxBlockingTime limits the time for which a request may block them, and matches the request
 // timeout of Kafka clients. At that rate, a batch of the default maximum size needs about as long.
 const (
 	maxSmallRequestBytes = 64 << 10
 	minContendedRate     = 32 << 10
-	maxReceiveTime       = 30 * time.Second
+	maxBlockingTime      = 30 * time.Second
 )
 
 // requestGrant is the memory that one request holds in a requestBudget.
@@ -68,7 +69,8 @@ type requestGrant struct {
 
 	// Guarded by the budget's mutex.
 	bytes        int64
-	receiving    bool  // bytes count as unfinished in the size class
+	unsentBytes  int64 // of a large response; bytes does not shrink below it until it is sent
+	transferring bool  // is being received or sent, so bytes count as unfinished in the size class
 	waiting      bool  // blocked on the budget, so the client is not at fault for the delay
 	waited       bool  // waiting was set at some point since the last slow sender check
 	parked       bool  // vacated an over-limit slot to wait in its handler
@@ -177,11 +179,13 @@ func (g *requestGrant) resize(n int64) {
 	}
 }
 
-// shrink reduces the grant of a dispatched request to at most n bytes.
+// shrink reduces the grant of a dispatched request to at most n bytes, or to its unsent response.
 func (g *requestGrant) shrink(n int64) {
 	b := g.budget
 	b.mu.Lock()
 	defer b.mu.Unlock()
+
+	n = max(n, g.unsentBytes)
 	if n < g.bytes {
 		g.addLocked(n - g.bytes)
 		g.parkIfOverLimit()
@@ -195,7 +199,7 @@ func (g *requestGrant) shrinkBy(n int64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 
-	g.addLocked(-min(n, g.bytes))
+	g.addLocked(-min(n, g.bytes-g.unsentBytes))
 	b.notifyReleased(g)
 }
 
@@ -203,7 +207,7 @@ func (g *requestGrant) shrinkBy(n int64) {
 func (g *requestGrant) addLocked(n int64) {
 	g.bytes += n
 	g.budget.usage.Add(g.tenant, n)
-	if g.receiving {
+	if g.transferring {
 		g.classState().unfinished += n
 	}
 	if g.parked {
@@ -218,7 +222,7 @@ func (g *requestGrant) release() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 
-	delete(b.arriving, g) // in case the request was never fully received
+	delete(b.transfers, g) // in case the request was never fully received
 	delete(b.slotWaiters, g)
 	g.waiting = false
 	g.addLocked(-g.bytes)
@@ -231,7 +235,7 @@ func (b *requestBudget) notifyReleased(g *requestGrant) {
 	// a few bytes until its wait ends. It gives up the slot of its size class so that other
 	// requests can use it. The retained bytes remain bounded, because overtaking stops if they fill
 	// the budget.
-	shrunk := !g.receiving && g.bytes < int64(g.size)
+	shrunk := !g.transferring && g.bytes < int64(g.size)
 	if class := g.classState(); class.overLimit == g && (g.bytes == 0 || shrunk) {
 		class.overLimit = nil
 	}
@@ -253,24 +257,34 @@ func (b *requestBudget) wakeWaiters() {
 func (b *requestBudget) beginReceive(g *requestGrant) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-
-	if b.arriving == nil {
-		b.arriving = make(map[*requestGrant]struct{})
-	}
-	b.arriving[g] = struct{}{}
-	g.setReceiving(true)
+	b.beginTransferLocked(g)
 }
 
 func (b *requestBudget) endReceive(g *requestGrant) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	delete(b.arriving, g)
-	g.setReceiving(false)
+	b.endTransferLocked(g)
 }
 
+func (b *requestBudget) beginTransferLocked(g *requestGrant) {
+	if b.transfers == nil {
+		b.transfers = make(map[*requestGrant]struct{})
+	}
+	b.transfers[g] = struct{}{}
+	g.setTransferring(true)
+}
+
+func (b *requestBudget) endTransferLocked(g *requestGrant) {
+	delete(b.transfers, g)
+	g.setTransferring(false)
+}
+
+// isReceiving reports whether g's request is incomplete. The caller must hold the budget's mutex.
+func (g *requestGrant) isReceiving() bool { return g.transferring && g.unsentBytes == 0 }
+
 // closeSlow closes connections whose requests fell below minContendedRate since the last check,
-// or have blocked other requests for more than maxReceiveTime. Tenants with below-average usage are
-// exempt within their limit, because they did not cause the shortage.
+// or whose transfers have blocked other requests for more than maxBlockingTime. Tenants with
+// below-average usage are exempt within their limit, because they did not cause the shortage.
 func (b *requestBudget) closeSlow(now time.Time) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -284,7 +298,7 @@ func (b *requestBudget) closeSlow(now time.Time) {
 	since = min(since, 2*b.slowCheckInterval) // checks run only while there are waiters
 	minBytes := int64(since.Seconds() * minContendedRate)
 
-	for g := range b.arriving {
+	for g := range b.transfers {
 		arrived := g.received.Load()
 
 		// A reader that waits for memory does not read from its socket, so even a fast client would
@@ -293,10 +307,12 @@ func (b *requestBudget) closeSlow(now time.Time) {
 		blocksOthers := measurable && g.bytes > 0 && (g.isOverLimit() || !b.usage.IsBelowAverage(g.tenant))
 		if blocksOthers {
 			g.blockingTime += since
-			belowMinRate := arrived-g.lastReceived < minBytes
-			if belowMinRate || g.blockingTime > maxReceiveTime {
+
+			// Socket buffers hide the rate of a response over such a short interval.
+			belowMinRate := g.isReceiving() && arrived-g.lastReceived < minBytes
+			if belowMinRate || g.blockingTime > maxBlockingTime {
 				g.onTooSlow()
-				delete(b.arriving, g)
+				delete(b.transfers, g)
 			}
 		}
 

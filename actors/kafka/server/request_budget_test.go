@@ -91,7 +91,7 @@ func TestRequestsOvertakeStalledLargerRequests(t *testing.T) {
 			}
 		}
 		for _, c := range all {
-			if c.receiving && (c.sizeClass() < stopping || len(stopsAt) == 0) {
+			if c.transferring && (c.sizeClass() < stopping || len(stopsAt) == 0) {
 				t.Fatalf("request of %d bytes is stuck at %d", c.size, c.bytes)
 			}
 		}
@@ -110,9 +110,9 @@ func advanceRequest(c *requestGrant, stopsAt map[*requestGrant]int64) bool {
 	const kept = 10
 	at, stops := stopsAt[c]
 	switch {
-	case stops && c.bytes >= at, !c.receiving && c.bytes <= kept:
+	case stops && c.bytes >= at, !c.transferring && c.bytes <= kept:
 		return false
-	case !c.receiving:
+	case !c.transferring:
 		c.shrink(kept)
 	case c.bytes == int64(c.size):
 		c.budget.endReceive(c)

@@ -3,7 +3,7 @@ package server
 // A large request holds memory while it arrives, and on a small node it can fill the entire budget.
 // Requests are therefore divided into three size classes, and never wait for a request of a larger
 // class to arrive. Each class can overtake using a small additional allowance that follows the same
-// rules as the main budget.
+// rules as the main budget. A request whose large response is being sent is overtaken likewise.
 
 // Request size classes.
 const (
@@ -22,7 +22,7 @@ const (
 
 // sizeClassState is the accounting of one size class. Guarded by the budget's mutex.
 type sizeClassState struct {
-	unfinished int64         // bytes held by partially received requests
+	unfinished int64         // bytes held by requests that are being received or sent
 	overLimit  *requestGrant // may exceed the allowance, so that partial requests cannot deadlock
 }
 
@@ -38,16 +38,15 @@ func (g *requestGrant) sizeClass() int {
 
 func (g *requestGrant) classState() *sizeClassState { return &g.budget.classes[g.sizeClass()] }
 
-// setReceiving marks the request as partially or fully received. The caller must hold the budget's
-// mutex.
-func (g *requestGrant) setReceiving(receiving bool) {
+// setTransferring marks the start or the end of a transfer. The caller must hold the budget's mutex.
+func (g *requestGrant) setTransferring(transferring bool) {
 	switch {
-	case receiving && !g.receiving:
+	case transferring && !g.transferring:
 		g.classState().unfinished += g.bytes
-	case !receiving && g.receiving:
+	case !transferring && g.transferring:
 		g.classState().unfinished -= g.bytes
 	}
-	g.receiving = receiving
+	g.transferring = transferring
 }
 
 // tryOvertake reports whether g may acquire n bytes from a budget that is full of partially

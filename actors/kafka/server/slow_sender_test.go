@@ -51,8 +51,8 @@ func TestSlowSenderDoesNotBlockClients(t *testing.T) {
 	closed := trickle(t, slow)
 	polltest.Until(t, "partial request received", func() bool { return s.budget.inUse() > 3*mib })
 
-	// After maxReceiveTime, the server would close the sender regardless of its rate.
-	deadline := time.Now().Add(polltest.LatencyBound(maxReceiveTime * 2 / 3))
+	// After maxBlockingTime, the server would close the sender regardless of its rate.
+	deadline := time.Now().Add(polltest.LatencyBound(maxBlockingTime * 2 / 3))
 
 	small := dial(t, address)
 	small.send(encode(kmsg.NewPtrMetadataRequest(), 12, 1)) // uses the reserve
@@ -67,7 +67,7 @@ func TestSlowSenderDoesNotBlockClients(t *testing.T) {
 		t.Fatal("slow sender was not closed despite waiters")
 	}
 	polltest.Until(t, "memory released and close logged", func() bool {
-		return s.budget.inUse() == 0 && strings.Contains(logged.String(), "arrived too slowly")
+		return s.budget.inUse() == 0 && strings.Contains(logged.String(), "transferred too slowly")
 	})
 }
 
@@ -169,12 +169,12 @@ func TestCloseSlow(t *testing.T) {
 		t.Error("new request was closed")
 	}
 	late.release()
-	if len(b.arriving) != 2 {
-		t.Errorf("got %d partial requests, want 2", len(b.arriving))
+	if len(b.transfers) != 2 {
+		t.Errorf("got %d partial requests, want 2", len(b.transfers))
 	}
 	for began := now; !closed["quick"]; now = now.Add(time.Second) {
-		if now.Sub(began) > maxReceiveTime {
-			t.Fatal("request not closed after maxReceiveTime")
+		if now.Sub(began) > maxBlockingTime {
+			t.Fatal("request not closed after maxBlockingTime")
 		}
 		quick.received.Add(2 * minContendedRate)
 		b.closeSlow(now)

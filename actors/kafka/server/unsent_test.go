@@ -1,0 +1,174 @@
+package server
+
+import (
+	"io"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// startPipeServer returns a server for in-memory connections, which have no socket buffers. It must
+// run within synctest.
+func startPipeServer(t *testing.T, o Options, handle func(*Request, *Pending)) pipeServer {
+	o.Handler = fakeHandler{handle}
+	server, err := Listen(o)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	t.Cleanup(func() { server.Close() })
+	return pipeServer{server, t}
+}
+
+// discardResponse reads one response at the given rate, and returns the error that ended the read.
+func discardResponse(c client, bytesPerSecond int) error {
+	reader := &simClient{conn: c.Conn, link: bytesPerSecond}
+	return reader.readFrame()
+}
+
+func TestUnsentResponseReplacesItsRequest(t *testing.T) {
+	const requestBytes = 512 * kib
+
+	tests := []struct {
+		name               string
+		responseBytes      int
+		holds              bool // like Produce
+		minUsage, maxUsage int64
+	}{
+		{name: "large response", responseBytes: 2 * mib, minUsage: 2 * mib, maxUsage: 3 * mib},
+		{name: "large response after a hold", responseBytes: 2 * mib, holds: true, minUsage: 2 * mib, maxUsage: 3 * mib},
+		{name: "response below the request", responseBytes: 128 * kib, minUsage: 128 * kib, maxUsage: 192 * kib},
+		{name: "small response", responseBytes: kib, minUsage: 0, maxUsage: 0},
+		{name: "small response after a hold", responseBytes: kib, holds: true, minUsage: 0, maxUsage: 0},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				s := startPipeServer(t, Options{}, func(_ *Request, p *Pending) {
+					if test.holds {
+						release := p.Hold()
+						defer release()
+					}
+					p.Resolve(newLargeResponse(test.responseBytes))
+				})
+
+				c := s.dial()
+				c.send(produceRequest(requestBytes))
+				synctest.Wait()
+
+				if got := s.budget.inUse(); got < test.minUsage || got > test.maxUsage {
+					t.Errorf("usage before the read: got %d bytes, want %d to %d", got, test.minUsage, test.maxUsage)
+				}
+
+				if err := discardResponse(c, fastLink); err != nil {
+					t.Fatalf("read the response: %v", err)
+				}
+				synctest.Wait()
+
+				if got := s.budget.inUse(); got != 0 {
+					t.Errorf("usage after the read: got %d bytes, want 0", got)
+				}
+			})
+		})
+	}
+}
+
+// A slow reader fills the request budget. It is harmless until a request of its size class waits.
+func TestSlowReaderClosedAfterBlockingRequests(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const (
+			mediumBytes = 128 * kib
+			readRate    = 16 * kib // sufficient for the write timeout, but the response takes minutes
+		)
+		large := make(chan kmsg.Response, 1)
+		large <- newLargeResponse(4 * mib)
+		s := startPipeServer(t, Options{InFlightBytes: mib}, func(r *Request, p *Pending) {
+			select {
+			case response := <-large:
+				p.Resolve(response)
+			default:
+				echo(r, p)
+			}
+		})
+
+		slow := s.dial()
+		slow.send(produceRequest(mediumBytes))
+		slowResult := make(chan error, 1)
+		go func() { slowResult <- discardResponse(slow, readRate) }()
+
+		// roundTrip returns the time until the response to a Produce request.
+		roundTrip := func(bytes int) time.Duration {
+			c := s.dial()
+			start := time.Now()
+			c.send(produceRequest(bytes))
+			if err := discardResponse(c, fastLink); err != nil {
+				t.Fatalf("read the response to a request of %d bytes: %v", bytes, err)
+			}
+			return time.Since(start)
+		}
+
+		// Neither time nor a smaller request, which can overtake, ends the transfer.
+		sleepVirtual(2 * maxBlockingTime)
+
+		if got := roundTrip(kib); got > time.Second {
+			t.Errorf("wait of a small request: got %v, want none", got)
+		}
+		if len(slowResult) > 0 {
+			t.Fatalf("slow reader that blocks no request: got %v, want it to continue", <-slowResult)
+		}
+
+		waited := roundTrip(mediumBytes)
+
+		if limit := maxBlockingTime + 2*time.Second; waited < maxBlockingTime || waited > limit {
+			t.Errorf("wait of a medium request: got %v, want %v to %v", waited, maxBlockingTime, limit)
+		}
+		if err := <-slowResult; err != io.EOF {
+			t.Errorf("slow reader that blocked a request: got error %v, want %v", err, io.EOF)
+		}
+	})
+}
+
+// All connections are admitted while the backlog is empty, and complete their requests afterward.
+func TestBacklogBoundedForLargeRequests(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const (
+			connections   = 20
+			responseBytes = 2 * mib
+			headBytes     = sizePrefixBytes + apiKeyBytes
+		)
+		response := newLargeResponse(responseBytes)
+		s := startPipeServer(t, Options{ResponseBytes: 16 * mib}, func(r *Request, p *Pending) {
+			if _, isLongPoll := r.Body.(*kmsg.FetchRequest); !isLongPoll {
+				p.Resolve(response)
+				return
+			}
+			go func() {
+				<-r.Connection.Closed
+				p.Resolve(nil)
+			}()
+		})
+
+		request := produceRequest(128 * kib)
+		var clients []client
+		for range connections {
+			c := s.dial()
+			c.send(longPollRequest(time.Hour))
+			c.send(request[:headBytes])
+			clients = append(clients, c)
+		}
+		synctest.Wait()
+
+		for _, c := range clients {
+			c.send(request[headBytes:])
+			synctest.Wait()
+		}
+
+		threshold := 2 * s.backlogBudget.limit
+		oneResponse := int64(responseBytes * 3 / 2) // in memory, it is larger than its encoding
+		if got := s.backlogBudget.bytes.Load(); got <= threshold || got > threshold+oneResponse {
+			t.Errorf("queued responses: got %d bytes, want one response more than %d", got, threshold)
+		}
+	})
+}
