@@ -256,6 +256,9 @@ func checkAdmission(t *testing.T, seed uint64) {
 	if parked := budget.parkedUsage.Total(); parked != 0 {
 		t.Errorf("parked requests of the idle node: got %d bytes, want 0", parked)
 	}
+	if small := budget.smallUsage.Total(); small != 0 {
+		t.Errorf("small requests of the idle node: got %d bytes, want 0", small)
+	}
 	if waiters := len(budget.slotWaiters); waiters != 0 {
 		t.Errorf("waiters for a slot on the idle node: got %d, want 0", waiters)
 	}

@@ -41,6 +41,8 @@
 //     the rebalance ends (TestParkedRequestVacatesOverLimitSlot).
 //   - Small requests other than Produce have a reserve of 1/8. Otherwise, writes that wait for a
 //     commit block heartbeats (TestReserveAdmitsHeartbeatToFullBudget).
+//   - Each tenant can always use 16 KiB for them. Otherwise, other tenants block its heartbeats
+//     with waiting JoinGroups (TestGuaranteedMemoryAdmitsHeartbeatToFullReserve).
 //   - A request overtakes partially received requests of a larger size class. The classes end at
 //     64 KiB and 2 MiB. Without the first, slow batches block all clients
 //     (TestAdmissionUnderAttack). Without the second, one huge upload blocks ordinary producers
@@ -95,8 +97,9 @@
 // four slots: socket.request.max.bytes, L/2, 2 MiB and 64 KiB. An over-limit slot is freed only
 // when its memory is released or fits the limit, so the excess cannot accumulate. Requests that
 // vacate a slot to wait in their handlers are the exception. They retain less than 128 KiB per
-// tenant, because the tenant loses its access to the slots at 64 KiB. Decoding can raise the
-// request in a slot to 2L, and a response that is larger than its request pauses further requests.
+// tenant, because the tenant loses its access to the slots at 64 KiB. Each tenant also has its
+// guaranteed 16 KiB. Decoding can raise the request in a slot to 2L, and a response that exceeds
+// its request pauses further requests.
 //
 // Fetch responses and the backlog take at most 8/7 of their budgets. These limits are soft: a
 // single batch can exceed its grant, and a response can exceed its backlog reservation. Each

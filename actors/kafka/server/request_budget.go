@@ -25,6 +25,7 @@ import (
 type requestBudget struct {
 	limit             int64
 	reserve           int64         // bytes beyond limit available to small requests
+	guaranteed        int64         // bytes that each tenant's small requests get regardless of the load
 	slowCheckInterval time.Duration // interval at which waiters check for slow senders; 0 disables
 	counters          *inflight.Counters
 	diskBacklogged    func() bool // reports disk backpressure, which blocks new records; may be nil
@@ -32,6 +33,7 @@ type requestBudget struct {
 	mu              sync.Mutex
 	usage           fairshare.Usage
 	httpUsage       fairshare.Usage            // the part of usage that HTTP requests hold
+	smallUsage      fairshare.Usage            // the part of usage that small grants hold
 	parkedUsage     fairshare.Usage            // the part of usage that parked grants hold
 	overLimit       overLimitSlot              // allows one request to exceed the limit
 	secondOverLimit overLimitSlot              // like overLimit, for another tenant
@@ -156,6 +158,12 @@ func (g *requestGrant) admitLocked(n, limit int64) bool {
 	if load <= 0 || load+n <= limit {
 		return true
 	}
+
+	// Several tenants together can also fill the reserve, which must not expel another tenant's
+	// consumers from their groups.
+	if g.small && g.budget.smallUsage.Used(g.tenant)+n <= g.budget.guaranteed {
+		return true
+	}
 	if g.tryOvertake(n) {
 		return true
 	}
@@ -209,6 +217,9 @@ func (g *requestGrant) addLocked(n int64) {
 	g.budget.usage.Add(g.tenant, n)
 	if g.transferring {
 		g.classState().unfinished += n
+	}
+	if g.small {
+		g.budget.smallUsage.Add(g.tenant, n)
 	}
 	if g.parked {
 		g.budget.parkedUsage.Add(g.tenant, n)

@@ -1,12 +1,14 @@
 package server
 
 import (
+	"strings"
 	"testing"
 	"testing/synctest"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"pgregory.net/rapid"
 
+	"github.com/troupe-mq/troupe/protocol/fairshare"
 	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 	"github.com/troupe-mq/troupe/storage/storagetest/proptest"
 )
@@ -38,18 +40,39 @@ func TestRequestBudgetAllowsOneRequestOverLimit(t *testing.T) {
 	}
 }
 
+// Waiting JoinGroup requests of several tenants can fill both the budget and its reserve.
+func TestGuaranteedMemoryAdmitsHeartbeatToFullReserve(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const limit = 1 << 20
+		s := startPipeServer(t, Options{InFlightBytes: limit}, echo)
+		for id := range fairshare.ID(4) {
+			joins := &requestGrant{budget: s.budget, tenant: fairshare.Tenant{ID: id + 1}, small: true}
+			joins.resize(limit / 2)
+		}
+		before := s.budget.inUse()
+
+		// The clients do not read, so an admitted request retains its memory.
+		heartbeat := encode(&kmsg.HeartbeatRequest{Group: strings.Repeat("g", 1000)}, 0, 1)
+		for range 2 * guaranteedRequestBytes / len(heartbeat) {
+			s.dial().send(heartbeat)
+		}
+		synctest.Wait()
+
+		heartbeatBytes := int64(len(heartbeat) - sizePrefixBytes)
+		got := (s.budget.inUse() - before) / heartbeatBytes
+		if want := guaranteedRequestBytes / heartbeatBytes; got != want {
+			t.Errorf("admitted heartbeats of another tenant: got %d, want %d", got, want)
+		}
+	})
+}
+
 // Complete requests can fill the budget for a long time, for example while they wait for a replica.
 // Overtaking does not apply to them, so heartbeats depend on the reserve.
 func TestReserveAdmitsHeartbeatToFullBudget(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const limit = 1 << 20
-		server, err := Listen(Options{Handler: fakeHandler{echo}, InFlightBytes: limit})
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer server.Close()
-		s := pipeServer{server, t}
-		complete := &requestGrant{budget: s.budget}
+		s := startPipeServer(t, Options{InFlightBytes: limit}, echo)
+		complete := &requestGrant{budget: s.budget, small: true} // also uses up the guaranteed memory
 		complete.resize(limit)
 
 		// The clients do not read, so an admitted request retains its memory.

@@ -176,6 +176,10 @@ func (o *Options) setDefaultTimeouts() {
 // reserveDivisor sets the reserve for small requests to InFlightBytes/reserveDivisor.
 const reserveDivisor = 8
 
+// guaranteedRequestBytes is the request memory that each principal can always use for small
+// requests. It holds about a hundred heartbeats.
+const guaranteedRequestBytes = 16 << 10
+
 // Server accepts client connections and dispatches their requests to a Handler. Create it with
 // Listen, then call Start.
 type Server struct {
@@ -228,6 +232,7 @@ func Listen(o Options) (*Server, error) {
 			limit:             o.InFlightBytes,
 			reserve:           o.InFlightBytes / reserveDivisor,
 			slowCheckInterval: o.SlowCheckInterval,
+			guaranteed:        guaranteedRequestBytes,
 			diskBacklogged:    o.DiskBacklogged,
 			counters:          o.Counters,
 		},
