@@ -2,10 +2,13 @@ package handler
 
 import (
 	"math/rand/v2"
+	"sync"
 	"testing"
 	"time"
 
+	"github.com/troupe-mq/troupe/actors/replica"
 	"github.com/troupe-mq/troupe/protocol/fairshare"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // clockedSessions is a session cache with a manual clock and no relevant memory limit.
@@ -74,6 +77,48 @@ func TestFetchSessionRemovalDoesNotVisitOtherSessions(t *testing.T) {
 	s.removeByConnection(closing)
 	if got, want := len(s.byID), 4; got != want {
 		t.Errorf("sessions after the disconnect: got %d, want %d", got, want)
+	}
+}
+
+// One connection can own most of the cache, and other clients must not wait for all removals.
+func TestFetchSessionDisconnectDoesNotBlockOtherClients(t *testing.T) {
+	// Each removal is slow until the other client is served, so together they take HangTimeout.
+	const removalTime = 20 * time.Millisecond
+	const sessions = int(polltest.HangTimeout / removalTime)
+	removing, served := make(chan struct{}), make(chan struct{})
+	signalRemoving := sync.OnceFunc(func() { close(removing) })
+	slowUnwatch := func() {
+		signalRemoving()
+		select {
+		case <-served:
+		case <-time.After(removalTime):
+		}
+	}
+
+	s := newClockedSessions(sessions)
+	closing := make(chan struct{})
+	watched := new(replica.Ref)
+	for range sessions {
+		session := s.insert(1, 100, closing)
+		session.partitions[fetchKey{}] = &cachedPartition{watched: watched, unwatch: slowUnwatch}
+		session.release()
+	}
+
+	var disconnect sync.WaitGroup
+	disconnect.Go(func() { s.removeByConnection(closing) })
+	polltest.Receive(t, "the first removal", removing)
+
+	s.mu.Lock()
+	remaining := len(s.byID)
+	s.mu.Unlock()
+	close(served)
+	disconnect.Wait()
+
+	if remaining == 0 {
+		t.Errorf("another client waited for the removal of all %d sessions", sessions)
+	}
+	if got := len(s.byID); got != 0 {
+		t.Errorf("sessions after the disconnect: got %d, want 0", got)
 	}
 }
 

@@ -301,16 +301,31 @@ func (s *fetchSessions) removeOnDisconnect(c *Call) {
 	})
 }
 
-// removeByConnection deletes all sessions owned by a closed connection.
+// removeByConnection deletes all sessions owned by a closed connection, which cannot gain new ones.
+// A connection can own most of the cache, so other fetches may take the mutex between the removals.
 func (s *fetchSessions) removeByConnection(owner <-chan struct{}) {
+	for {
+		removed := s.removeNextOwned(owner)
+		if !removed {
+			return
+		}
+	}
+}
+
+// removeNextOwned deletes one of a connection's sessions. It returns false if none remains.
+func (s *fetchSessions) removeNextOwned(owner <-chan struct{}) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
 	// Removing the last session also removes the list.
-	for s.byOwner[owner] != nil {
-		session := s.byOwner[owner].Front().Value.(*fetchSession)
-		s.removeLocked(s.byID[session.id])
+	owned := s.byOwner[owner]
+	if owned == nil {
+		return false
 	}
+
+	session := owned.Front().Value.(*fetchSession)
+	s.removeLocked(s.byID[session.id])
+	return true
 }
 
 // maxPartitionsPerFetch returns the partition limit of a single fetch, which may use half of the
