@@ -44,16 +44,17 @@ const isolationPoolSize = 32
 var isolationLimits = []struct{ slots, memory int }{{isolationPoolSize, 1000}, {1000, isolationPoolSize}}
 
 func TestTenantIsolationFetchSessions(t *testing.T) {
+	const allocationBytes = sessionBytes + partitionBytes + topicBytes + int64(len("t"))
 	for _, limit := range isolationLimits {
 		s := newFetchSessions(func() int { return limit.slots },
-			func() int64 { return int64(limit.memory) * (partitionBytes + topicBytes + 1) },
+			func() int64 { return int64(limit.memory) * allocationBytes },
 			func() time.Time { return time.Time{} }, nil)
 		checkPoolIsolation(t, func(as fairshare.Tenant, partitions int) func() bool {
 			session := newFetchSession()
 			session.tenant = as
 			session.update(newSessionFetchRequest("t", 0, 1))
 			s.tryInsert(session, make(chan struct{}))
-			s.resizeReservation(session, int64(partitions-1)*partitionBytes)
+			s.resizeReservation(session, int64(partitions-1)*allocationBytes)
 			return func() bool { return s.byID[session.id] != nil }
 		})
 	}

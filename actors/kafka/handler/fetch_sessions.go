@@ -46,8 +46,10 @@ type fetchSessions struct {
 // MIN_INCREMENTAL_FETCH_SESSION_EVICTION_MS).
 const evictAfter = 2 * time.Minute
 
-// Estimated memory usage of a cached partition, a cached topic and a partition watch.
+// Estimated memory usage of a cached session without its contents, a cached partition, a cached
+// topic and a partition watch.
 const (
+	sessionBytes   = 1400 // includes its index entries and the minimum size of its maps
 	partitionBytes = 400
 	topicBytes     = 100
 	watchBytes     = 400
@@ -55,7 +57,7 @@ const (
 )
 
 // By default, the cache has one slot per bytesPerSlot of its memory limit, and at least as many
-// slots as in Kafka. A session has an overhead of about 1 KiB that only the slots limit.
+// slots as in Kafka.
 const (
 	bytesPerSlot    = 4 << 10
 	minDefaultSlots = 1000
@@ -147,7 +149,7 @@ func (s *fetchSessions) tryInsert(session *fetchSession, connClosed <-chan struc
 
 	session.created = s.now()
 	session.lastUsed = session.created
-	session.reservedBytes = session.bytes
+	session.reservedBytes = sessionBytes + session.bytes
 	if isClosed(connClosed) {
 		return
 	}
@@ -382,7 +384,7 @@ type fetchSession struct {
 	conditions idleConditions // under which the partitions became idle
 	rechecked  time.Time      // when all partitions were last activated
 	topics     map[string]*sessionTopic
-	bytes      int64 // estimated memory usage
+	bytes      int64 // estimated memory usage of the topics and partitions
 
 	// Guarded by the mutex of fetchSessions.
 	created, lastUsed time.Time

@@ -114,6 +114,19 @@ func TestFetchSessionMemoryLimit(t *testing.T) {
 	t.Fatal("session grew to 500,000 partitions without reaching the memory limit")
 }
 
+// An operator can configure more slots than the memory can hold.
+func TestFetchSessionMemoryLimitCountsEmptySessions(t *testing.T) {
+	const capacity = 10
+	s := newFetchSessions(func() int { return 1000 }, func() int64 { return capacity * sessionBytes }, time.Now, nil)
+	for range 2 * capacity {
+		s.tryInsert(newFetchSession(), nil)
+	}
+
+	if got := len(s.byID); got != capacity {
+		t.Errorf("got %d cached sessions, want %d", got, capacity)
+	}
+}
+
 // A session must not reference request buffers, or it could retain megabytes while accounting for a
 // few hundred bytes.
 func TestFetchSessionDoesNotRetainRequest(t *testing.T) {
