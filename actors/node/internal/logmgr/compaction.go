@@ -51,6 +51,9 @@ type compactionWorker struct {
 type deferredCompaction struct {
 	partition.CompactionPlan
 	outputBytes int64 // space that the compaction needs
+
+	since  time.Time // when the first of the consecutive attempts failed
+	warned bool      // the latest attempt has been logged
 }
 
 func (mgr *Manager) newCompactionWorker(internal bool, limiter *ratelimit.Limiter) *compactionWorker {
@@ -104,12 +107,42 @@ func (c *compactionWorker) runPass(compact func(*metadata.Partition, *replica.Re
 		if reasons[i] == reasonNoSpace && c.concurrency > 1 {
 			visit(i)
 		}
+		if reasons[i] == reasonNoSpace {
+			c.warnInsufficientSpace(ref)
+		}
+
 		if reasons[i] != "" {
 			skipped = append(skipped,
 				clusterhealth.Suspension{RaftGroup: ref.RaftGroup, Work: "compaction", Detail: reasons[i]})
 		}
 	}
 	c.suspended.endPass(c.internal, skipped)
+}
+
+// spaceWarningDelay is the time for which a log must lack space before a warning. A shorter lack is
+// normal after other compactions, because the store frees their input with a delay.
+const spaceWarningDelay = time.Minute
+
+// warnInsufficientSpace logs a compaction that is still deferred at the end of a pass. It logs each
+// failed attempt at most once.
+func (c *compactionWorker) warnInsufficientSpace(ref *replica.Ref) {
+	p, _ := c.ledPartition(ref)
+	if p == nil || c.nodeCtx.Stopped() {
+		return
+	}
+
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	deferred := c.deferred[ref.RaftGroup]
+	isPersistent := c.nodeCtx.Now().Sub(deferred.since) >= spaceWarningDelay
+	if !isPersistent || deferred.warned {
+		return
+	}
+
+	deferred.warned = true
+	c.deferred[ref.RaftGroup] = deferred
+	c.nodeCtx.Log.Warn("skipping log compaction: insufficient disk space",
+		"topic", p.Topic, "partition", p.Index, "bytes", deferred.outputBytes)
 }
 
 // visitConcurrently calls visit for 0 through n-1, within the worker's concurrency, and waits for
@@ -255,6 +288,7 @@ func (c *compactionWorker) compactPartition(
 
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	previous := c.deferred[ref.RaftGroup]
 	delete(c.deferred, ref.RaftGroup)
 
 	var spaceErr *replica.InsufficientSpaceError
@@ -262,9 +296,11 @@ func (c *compactionWorker) compactPartition(
 	case c.nodeCtx.Stopped():
 		// An interruption by the shutdown is not worth reporting.
 	case errors.As(err, &spaceErr):
-		c.deferred[ref.RaftGroup] = deferredCompaction{CompactionPlan: result.Compaction, outputBytes: spaceErr.Bytes}
-		c.nodeCtx.Log.Warn("skipping log compaction: insufficient disk space",
-			"topic", p.Topic, "partition", p.Index, "bytes", spaceErr.Bytes)
+		c.deferred[ref.RaftGroup] = deferredCompaction{
+			CompactionPlan: result.Compaction,
+			outputBytes:    spaceErr.Bytes,
+			since:          cmp.Or(previous.since, c.nodeCtx.Now()),
+		}
 		return reasonNoSpace
 	case err != nil:
 		c.nodeCtx.Log.Info("log compaction interrupted; it will be retried",

@@ -1,7 +1,10 @@
 package logmgr
 
 import (
+	"bytes"
+	"log/slog"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -127,6 +130,47 @@ func TestConcurrentCompactionsShareDiskSpace(t *testing.T) {
 		}
 		expectSuspended(t, worker.Manager)
 	})
+}
+
+// A log that only loses its space to a concurrent compaction needs no action from the operator.
+func TestCompactionWarnsOnlyOfPersistentLackOfSpace(t *testing.T) {
+	for name, test := range map[string]struct {
+		free         int64
+		wantWarnings int
+	}{
+		"either log fits":  {free: 6 * mib, wantWarnings: 0},
+		"neither log fits": {free: 2 * mib, wantWarnings: 2},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				logs := newDirtyLogs(t, 2, 4)
+				gate := newMessageGate[*replica.AppendCompacted](logs)
+				worker := logs.newConcurrentWorker(len(logs), test.free)
+				var output bytes.Buffer
+				worker.nodeCtx.Log = slog.New(slog.NewTextHandler(&output, nil))
+				countWarnings := func() int { return strings.Count(output.String(), "insufficient disk space") }
+
+				// The first compaction holds its space until the second has failed.
+				go worker.compactAll(1)
+				worker.nodeCtx.Sleep(4 * reservationTimeout)
+				close(gate.proceed)
+				synctest.Wait()
+
+				// The store may be about to free the input of other compactions.
+				if got := countWarnings(); got != 0 {
+					t.Errorf("after the first pass: got %d warnings, want 0:\n%s", got, &output)
+				}
+
+				// The second of these passes does not repeat the warnings.
+				worker.nodeCtx.Sleep(spaceWarningDelay)
+				worker.compactAll(1)
+				worker.compactAll(1)
+				if got := countWarnings(); got != test.wantWarnings {
+					t.Errorf("after the delay: got %d warnings, want %d:\n%s", got, test.wantWarnings, &output)
+				}
+			})
+		})
+	}
 }
 
 func TestScratchFilesShareDiskSpace(t *testing.T) {

@@ -376,15 +376,16 @@ func TestCompactionRespectsFollowerDiskLevel(t *testing.T) {
 func TestDeferredCompactionRetryConditions(t *testing.T) {
 	s := testReplicas{newTestLeader(t, 256)}
 	c := s.newWorker(10)
-	c.deferred[256] = deferredCompaction{partition.CompactionPlan{Bytes: 1000}, 100}
+	c.deferred[256] = deferredCompaction{CompactionPlan: partition.CompactionPlan{Bytes: 1000}, outputBytes: 100}
 	if !c.stillLacksSpace(s[0].ref, partition.CompactionPlan{Bytes: 1001}) {
 		t.Error("compaction retried although the log barely changed")
 	}
 	if c.stillLacksSpace(s[0].ref, partition.CompactionPlan{Bytes: 2000}) {
 		t.Error("compaction not retried although the log doubled")
 	}
-	if c.deferred[256] = (deferredCompaction{partition.CompactionPlan{Bytes: 1000}, 10}); c.stillLacksSpace(s[0].ref,
-		partition.CompactionPlan{Bytes: 1001}) {
+
+	c.deferred[256] = deferredCompaction{CompactionPlan: partition.CompactionPlan{Bytes: 1000}, outputBytes: 10}
+	if c.stillLacksSpace(s[0].ref, partition.CompactionPlan{Bytes: 1001}) {
 		t.Error("compaction not retried although space is available")
 	}
 }
