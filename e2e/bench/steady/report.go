@@ -36,6 +36,8 @@ type environment struct {
 	Machine  Machine  `json:"machine"`
 	Versions Versions `json:"versions"`
 	Options  options  `json:"options"`
+
+	InProcess bool `json:"in_process,omitempty"` // the measured code is compiled into the benchmark
 }
 
 func (o *options) describe() environment {
@@ -46,11 +48,23 @@ func (o *options) describe() environment {
 	return e
 }
 
+// describeInProcess is like describe, for a benchmark that does not run the troupe binary.
+func (o *options) describeInProcess() environment {
+	e := environment{Machine: describeMachine(o.dir), Options: *o, InProcess: true}
+	if self, err := os.Executable(); err == nil {
+		e.Versions, _ = readVersions(self) // the results are valid without them
+	}
+	return e
+}
+
 func (e environment) heading(title string) string {
 	m := e.Machine
 	subject := "Troupe " + cmp.Or(e.Versions.Troupe, "(unknown version)")
 	if len(e.Options.Brokers) > 0 {
 		subject = "Load generator"
+	}
+	if e.InProcess {
+		subject = "The benchmark's own build of Troupe"
 	}
 	if e.Options.Volume != nil {
 		title += " on modeled network volumes"

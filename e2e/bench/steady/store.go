@@ -28,6 +28,8 @@ const (
 	maxStoreWrites   = 1024
 	// storeWarmUp lets the WAL segments grow, and the first round of merging start.
 	storeWarmUp = 2500 * time.Millisecond
+	// A shorter measurement could fall between two flushes, or even between two commits.
+	minStoreDuration = time.Second
 )
 
 // storeBenchmark holds the flags of the store command.
@@ -40,9 +42,32 @@ type storeBenchmark struct {
 }
 
 // storeReport is a table without plots, because its rows differ in two parameters.
-type storeReport struct{ scaling }
+type storeReport struct {
+	scaling
+	Settings storeSettings `json:"settings"`
+}
+
+// storeSettings are the effective settings of all rows.
+type storeSettings struct {
+	Duration         time.Duration `json:"duration_ns"`
+	MergeDelay       time.Duration `json:"merge_delay_ns"`
+	WriteBufferBytes int64         `json:"write_buffer_bytes"`
+	Extents          bool          `json:"extents"`
+}
 
 func (r *storeReport) charts() []chart { return nil }
+
+func (r *storeReport) markdown() string {
+	s := r.Settings
+	extents := "disabled"
+	if s.Extents {
+		extents = "enabled"
+	}
+
+	settings := fmt.Sprintf("Write buffers: %s MiB. Extents: %s. Merge delay: %s. Time per row: %s.\n",
+		formatNumber(mib(s.WriteBufferBytes)), extents, s.MergeDelay, s.Duration)
+	return r.scaling.markdown() + settings
+}
 
 // storeCommand returns the command that saturates one store. It runs the group commit writer and the
 // store in this process, without Raft, peers or clients. The driver needs almost no CPU time, so the
@@ -57,21 +82,45 @@ func storeCommand() *cobra.Command {
 	f.DurationVar(&b.duration, "duration", 10*time.Second, "measured time per row")
 	f.DurationVar(&b.mergeDelay, "merge-delay", time.Second,
 		"age at which small packs are merged; a node waits one minute, and so reaches the same state later")
-	f.Int64Var(&b.bufferMiB, "write-buffer-mib", 256, "limit of each write buffer, which is 1/32 of a node's memory")
+	f.Int64Var(&b.bufferMiB, "write-buffer-mib", 256,
+		"limit of each write buffer, lowered to 256 and to 1/256 of the disk; a node uses 1/32 of its memory setting")
 	f.BoolVar(&b.disableExtents, "disable-extents", false, "store bulk appends in Badger")
+	_ = f.MarkHidden("binary") // fails only for an unknown flag
+	c.PreRunE = b.checkFlags
 	return c
 }
 
-func (b *storeBenchmark) run(ctx context.Context) error {
+func (b *storeBenchmark) checkFlags(c *cobra.Command, _ []string) error {
 	smallest := slices.Min(slices.Concat(b.batchKiB, b.replicas, []int{int(b.bufferMiB)}))
-	if smallest < 1 || b.duration <= 0 || b.mergeDelay <= 0 {
-		return errors.New("--batch-kib, --replicas, --duration, --merge-delay and --write-buffer-mib must be positive")
+	switch {
+	case c.Flags().Changed("binary"):
+		return errors.New("--binary does not apply, because the store is compiled into the benchmark")
+	case smallest < 1 || b.mergeDelay <= 0:
+		return errors.New("--batch-kib, --replicas, --merge-delay and --write-buffer-mib must be positive")
+	case b.duration < minStoreDuration:
+		return fmt.Errorf("--duration must be at least %s, got %s", minStoreDuration, b.duration)
+	}
+	return nil
+}
+
+func (b *storeBenchmark) run(ctx context.Context) error {
+	bufferBytes, err := b.effectiveBufferBytes()
+	if err != nil {
+		return fmt.Errorf("determine the write buffer size: %w", err)
+	}
+	if bufferBytes < b.bufferMiB*MiB {
+		Logf("the store lowers the write buffers from %d to %s MiB", b.bufferMiB, formatNumber(mib(bufferBytes)))
 	}
 
-	report := &storeReport{scaling{environment: b.describe(), Title: "Write limit of one store", Columns: []string{
-		"Batch, KiB", "Replicas", "MiB/s", "Batches/s", "CPU, ms per MiB", "Bytes written per byte",
-		"p50, ms", "p99, ms",
-	}}}
+	report := &storeReport{
+		scaling: scaling{environment: b.describeInProcess(), Title: "Write limit of one store", Columns: []string{
+			"Batch, KiB", "Replicas", "MiB/s", "Batches/s", "CPU, ms per MiB", "Bytes written per byte",
+			"p50, ms", "p99, ms",
+		}},
+		Settings: storeSettings{
+			Duration: b.duration, MergeDelay: b.mergeDelay, WriteBufferBytes: bufferBytes, Extents: !b.disableExtents,
+		},
+	}
 
 	for _, kib := range b.batchKiB {
 		for _, replicas := range b.replicas {
@@ -86,6 +135,23 @@ func (b *storeBenchmark) run(ctx context.Context) error {
 
 	fmt.Print(report.markdown())
 	return b.save("store", report)
+}
+
+// effectiveBufferBytes returns the write buffer size that a store chooses on the measured disk. It
+// opens an empty store, so that the benchmark does not duplicate the store's limits.
+func (b *storeBenchmark) effectiveBufferBytes() (int64, error) {
+	dir, err := os.MkdirTemp(b.dir, "troupe-bench-store-")
+	if err != nil {
+		return 0, err
+	}
+	defer os.RemoveAll(dir)
+
+	ignoreFailure := func(error) {} // this store receives no writes
+	store, err := badger.Open(badger.Options{Dir: dir, Fatal: ignoreFailure, WriteBufferBytes: b.bufferMiB * MiB})
+	if err != nil {
+		return 0, err
+	}
+	return store.WriteBufferBytes(), store.Close()
 }
 
 // measure saturates a new store, and returns its row of the report.
@@ -126,6 +192,9 @@ func (b *storeBenchmark) measure(ctx context.Context, batchKiB, replicas int) (r
 	seconds := time.Since(start).Seconds()
 	if err := errors.Join(beforeErr, runErr, afterErr); err != nil {
 		return nil, err
+	}
+	if len(latencies) == 0 {
+		return nil, fmt.Errorf("no write finished within %s; raise --duration", b.duration)
 	}
 
 	bytes := int64(len(latencies) * batchKiB << 10)
