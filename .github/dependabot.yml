@@ -1,5 +1,10 @@
 # The tested clients under e2e are absent. Their versions are published in the compatibility reference, so they follow
 # the checklist in docs/internals/making-changes.md.
+#
+# The development tools are also absent, because no release contains them. Upgrade them by hand:
+# - The modules under .ci pin most tools as indirect requirements, which Dependabot skips by default. A stale .ci/vulndb
+#   cannot hide a vulnerability from a release, whose workflow scans with the current database.
+# - deploy/site/requirements.txt freezes Sphinx with all of its dependencies, whose latest versions can conflict.
 version: 2
 updates:
   - package-ecosystem: gomod
