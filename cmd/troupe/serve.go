@@ -148,11 +148,12 @@ func checkResources(c *config.Config) error {
 // runBroker runs a broker until it stops. restart is true if its metadata replica diverged from the
 // cluster after a restore. The replica is then durably quarantined, and the next start replaces it.
 func runBroker(
-	ctx context.Context, c *config.Config, settings broker.Config, stderr *logqueue.Queue, signals <-chan os.Signal,
+	ctx context.Context, c *config.Config, settings broker.Config, stderr *logqueue.Queue, signals chan os.Signal,
 	file *startupFile,
 ) (restart bool, err error) {
 	log := settings.Logger
-	b, err := broker.Start(ctx, settings)
+	start := func() (*broker.Broker, error) { return broker.Start(ctx, settings) }
+	b, err := startUnlessStopped(start, signals, min(startupStopDelay, c.ShutdownTimeout))
 	if err != nil {
 		return false, runtimeError{errors.Join(err, resources.CheckWritable(c.DataDir))}
 	}
@@ -210,6 +211,47 @@ func runBroker(
 		return false, runtimeError{err}
 	}
 	return false, nil
+}
+
+// startupStopDelay is the time that a startup has to finish after a stop signal. A short wait
+// usually avoids the recovery that follows an unclean shutdown.
+const startupStopDelay = 3 * time.Second
+
+// errStartupInterrupted means that the node is still starting, so the process must exit.
+var errStartupInterrupted = errors.New("startup was interrupted by a signal; the next start recovers the store")
+
+// startUnlessStopped returns the result of start, or errStartupInterrupted if start is still
+// running after a signal and the given delay. In the first case, the signal remains in the channel.
+//
+// A startup cannot be canceled, and waits indefinitely on a full or stalled disk. Abandoning it is
+// safe, because the store tolerates a crash at any step.
+func startUnlessStopped(
+	start func() (*broker.Broker, error), signals chan os.Signal, delay time.Duration,
+) (*broker.Broker, error) {
+	var b *broker.Broker
+	done := make(chan error, 1)
+	go func() {
+		var err error
+		b, err = start()
+		done <- err
+	}()
+
+	select {
+	case err := <-done:
+		return b, err
+	case s := <-signals:
+		select {
+		case signals <- s: // for the graceful shutdown
+		default: // further signals are pending
+		}
+	}
+
+	select {
+	case err := <-done:
+		return b, err
+	case <-time.After(delay):
+		return nil, errStartupInterrupted
+	}
 }
 
 // startupStepTimeout is the time that systemd allows between two reports of startup progress.

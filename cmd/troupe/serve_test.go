@@ -1,10 +1,12 @@
 package main
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"runtime"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/troupe-mq/troupe/actors/broker"
@@ -43,5 +45,52 @@ func TestSmallVolumeRejectsOnlyNewNode(t *testing.T) {
 	}
 	if err := checkResources(c); err != nil {
 		t.Errorf("existing node: %v", err)
+	}
+}
+
+func TestStartupEndsAfterStopSignal(t *testing.T) {
+	tests := []struct {
+		name        string
+		startupTime time.Duration
+		signals     int
+		wantErr     error
+		wantElapsed time.Duration
+	}{
+		{name: "slow startup without a signal", startupTime: time.Hour, wantElapsed: time.Hour},
+		{name: "short startup", startupTime: time.Second, signals: 1, wantElapsed: time.Second},
+		{
+			name: "blocked startup", startupTime: time.Hour, signals: 1,
+			wantErr: errStartupInterrupted, wantElapsed: startupStopDelay,
+		},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				start := func() (*broker.Broker, error) {
+					select {
+					case <-time.After(test.startupTime):
+					case <-t.Context().Done():
+					}
+					return nil, nil
+				}
+				signals := make(chan os.Signal, 2)
+				for range test.signals {
+					signals <- os.Interrupt
+				}
+				began := time.Now()
+
+				_, err := startUnlessStopped(start, signals, startupStopDelay)
+
+				if !errors.Is(err, test.wantErr) {
+					t.Errorf("got error %v, want %v", err, test.wantErr)
+				}
+				if got := time.Since(began); got != test.wantElapsed {
+					t.Errorf("returned after %v, want %v", got, test.wantElapsed)
+				}
+				if got := len(signals); got != test.signals {
+					t.Errorf("signals left for the graceful shutdown = %d, want %d", got, test.signals)
+				}
+			})
+		})
 	}
 }
