@@ -67,8 +67,9 @@ type TableChecker interface {
 // BallastRestorer is a Store that reserves disk space in a ballast file, which it shrinks if the
 // disk is completely full.
 type BallastRestorer interface {
-	// RestoreBallast restores the full size of the ballast file if twice that size is free above the
-	// low watermark. It may be slow. It must not be called concurrently.
+	// RestoreBallast restores the configured size of the ballast file if twice that size is free
+	// above the low watermark. Later calls enlarge the file in steps if the store's write buffers
+	// need it. It may be slow. It must not be called concurrently.
 	RestoreBallast() error
 }
 

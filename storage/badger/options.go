@@ -50,8 +50,8 @@ type Options struct {
 	// Irreplaceable is set if no other node can rebuild the store. Open then corrects single-bit errors
 	// in tables, and fails after lost writes, which leaves the store as it is for salvage.
 	Irreplaceable bool
-	// BallastBytes is the size of the ballast file, which shrinks if the disk is completely
-	// full. Zero disables it. See RestoreBallast.
+	// BallastBytes is the initial size of the ballast file, which grows with the write buffers and
+	// shrinks if the disk is completely full. Zero disables it. See RestoreBallast.
 	BallastBytes int64
 	// Watermarks are the node's free-space limits. Below twice the limit, the store frees all
 	// obsolete extents immediately and stops merging packs.

@@ -44,9 +44,10 @@ type spaceState struct {
 // newSpaceGuard returns a guard whose headroom holds a flushed memtable.
 func (o *Options) newSpaceGuard() *spaceguard.Guard {
 	return &spaceguard.Guard{
-		Headroom:    o.MemTableBytes,
-		BallastPath: filepath.Join(o.Dir, ballastName),
-		Logger:      o.Logger,
+		Headroom:     o.MemTableBytes,
+		BallastPath:  filepath.Join(o.Dir, ballastName),
+		RunningBytes: o.BallastBytes / 2,
+		Logger:       o.Logger,
 		FreeBytes: func() int64 {
 			if space := files.DiskSpace(o.Dir); space.Total > 0 && !o.readOnly {
 				return space.Free
@@ -135,16 +136,6 @@ func (s *Store) appendExtents(sources []extent.Source, class iosched.Class) (loc
 		return err
 	})
 	return locations, err
-}
-
-// RestoreBallast implements storage.BallastRestorer.
-func (s *Store) RestoreBallast() error {
-	want := s.options.BallastBytes
-	space := files.DiskSpace(s.options.Dir)
-	if want == 0 || space.Free < 2*want+s.options.Watermarks.LowThreshold(space.Total) {
-		return nil
-	}
-	return s.space.guard.RestoreBallast(want)
 }
 
 // Usage implements storage.Store.

@@ -53,3 +53,55 @@ func TestBallast(t *testing.T) {
 	checkSize("after RestoreBallast with insufficient space", missing)
 	mustClose(t, s)
 }
+
+func TestBallastGrowsOnRequestAndSurvivesRestart(t *testing.T) {
+	const mib = 1 << 20
+	options := Options{Dir: t.TempDir(), Fatal: func(err error) { t.Error(err) }, BallastBytes: 2 * mib}
+	var s *Store
+	start := func(bufferBytes int64) {
+		options.WriteBufferBytes = bufferBytes
+		s = mustOpenWith(t, options)
+		s.FinishStartup()
+	}
+	restoreAndExpect := func(when string, wantBallast, wantBuffer int64) {
+		t.Helper()
+		if err := s.RestoreBallast(); err != nil {
+			t.Fatal(err)
+		}
+		if got := s.space.guard.BallastBytes(); got != wantBallast {
+			t.Errorf("%s: ballast bytes = %d, want %d", when, got, wantBallast)
+		}
+		if got := s.ReplayableBufferBytes(); got != wantBuffer {
+			t.Errorf("%s: replayable buffer bytes = %d, want %d", when, got, wantBuffer)
+		}
+	}
+
+	start(4 * mib)
+	if s.WriteBufferBytes() < 4*mib {
+		mustClose(t, s)
+		t.Skip("the file system is too small for the write buffers")
+	}
+	restoreAndExpect("when created", 2*mib, 0)
+	restoreAndExpect("without a request", 2*mib, 0)
+	mustClose(t, s)
+
+	options.Watermarks.FreePercent = 50
+	start(4 * mib)
+	s.RequestBufferBytes(64 * mib)
+	restoreAndExpect("below twice the watermark", 2*mib, 0)
+	mustClose(t, s)
+
+	options.Watermarks.FreePercent = 0
+	start(4 * mib)
+	s.RequestBufferBytes(64 * mib)
+	restoreAndExpect("after a request above the limit", 11*mib, 4*mib)
+	mustClose(t, s)
+
+	start(4 * mib)
+	restoreAndExpect("after a restart", 11*mib, 4*mib)
+	mustClose(t, s)
+
+	start(2 * mib)
+	restoreAndExpect("after a restart with smaller buffers", 13*mib/2, 2*mib)
+	mustClose(t, s)
+}

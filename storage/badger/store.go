@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"os"
 	"path/filepath"
 	"slices"
@@ -61,6 +62,7 @@ type Store struct {
 	reclaim     reclaimState
 	advisor     *files.Advisor
 	space       spaceState
+	replay      replayReserve // not guarded by writer
 	extents     extentState
 	maintenance maintenanceState
 	floor       *floorFile
@@ -264,6 +266,7 @@ func (o *Options) load(floor *floorFile, recorded floorState) (*Store, error) {
 		floor:             floor,
 		maxCreatedReplica: recorded.maxCreatedReplica,
 	}
+	s.replay.coveredBytes.Store(math.MaxInt64) // until FinishStartup
 
 	// List the files only now that Badger holds the directory lock.
 	extents, err := extent.Open(filepath.Join(o.Dir, extentDirName))

@@ -29,7 +29,13 @@ func dirOf(s *Store) string { return filepath.Dir(s.segments.files[0].Name()) }
 // newTestStore returns a store with three replicas and an empty WAL.
 func newTestStore(t *testing.T) (s *Store, states []storage.State) {
 	t.Helper()
-	s, err := Open(testOptions(t, t.TempDir()))
+	return newTestStoreWith(t, testOptions(t, t.TempDir()))
+}
+
+// newTestStoreWith is like newTestStore with the given options.
+func newTestStoreWith(t *testing.T, options badger.Options) (s *Store, states []storage.State) {
+	t.Helper()
+	s, err := Open(options)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -182,16 +182,60 @@ func TestFullDiskRestartsRepeatedlyWithBallast(t *testing.T) {
 	}
 }
 
-func TestReplayOnFullDiskWaitsForSpace(t *testing.T) {
+func TestReplayOfGrownBuffersFitsInBallast(t *testing.T) {
+	// A buffer is limited to 1/256 of the file system. A tmpfs uses memory only for its contents.
+	s := &smallStore{t: t, disk: smalldisk.Mount(t, 16<<30)}
+	s.options = testOptions(t, filepath.Join(s.disk, "crashed"))
+	s.options.Watermarks.FreeBytes = 1
+	s.options.BallastBytes = 64 << 20
+	s.options.WriteBufferBytes = 48 << 20
+	crashed, states := newTestStoreWith(t, s.options)
+	s.must(crashed.RestoreBallast())
+	saturate(t, crashed, states)
+
+	// Crash with two buffers of the maximum size.
+	release := holdFlush(t, crashed, states)
+	growBuffer(t, crashed, states, 47<<20)
+	release()
+	s.must(crashed.waitForFlush())
+	holdFlush(t, crashed, states)
+	growBuffer(t, crashed, states, 47<<20)
+	s.options.Dir = filepath.Join(s.disk, "store")
+	copyStore(t, crashed.dir, s.options.Dir)
+
+	free := smalldisk.Shrink(t, s.disk)
+	logs := new(pauseDetector)
+	s.options.Logger = slog.New(slog.NewTextHandler(logs, nil))
+	opened := make(chan error, 1)
+	go func() { opened <- s.open() }()
+	polltest.Until(t, "the replay ends or pauses", func() bool { return len(opened) > 0 || logs.paused.Load() })
+	free()
+
+	s.must(<-opened)
+	if logs.paused.Load() {
+		t.Error("the replay waited for disk space")
+	}
+	if got, want := s.replicaStatus(1).State.Last, states[0].Last; got != want {
+		t.Errorf("last entry = %+v, want %+v", got, want)
+	}
+	s.must(s.Close())
+}
+
+// copyStore copies the directory of an open store, as a process crash would leave it.
+func copyStore(t *testing.T, from, to string) {
+	t.Helper()
+	if output, err := exec.Command("cp", "-r", "--sparse=always", from, to).CombinedOutput(); err != nil {
+		t.Fatalf("copy the store: %v: %s", err, output)
+	}
+}
+
+func TestReplayWithoutBallastWaitsForSpace(t *testing.T) {
 	// Crash with 12 MiB of unflushed writes.
 	crashed, states := newTestStore(t)
 	holdFlush(t, crashed, states)
 	growBuffer(t, crashed, states, 9<<20)
 	s := newSmallStore(t, 0)
-	copyStore := exec.Command("cp", "-r", "--sparse=always", crashed.dir, s.options.Dir)
-	if output, err := copyStore.CombinedOutput(); err != nil {
-		t.Fatalf("copy the store: %v: %s", err, output)
-	}
+	copyStore(t, crashed.dir, s.options.Dir)
 
 	// Leave enough space to open Badger, but not for the replay.
 	reserved := filepath.Join(s.disk, "reserved")

@@ -15,6 +15,7 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/badger"
 	"github.com/troupe-mq/troupe/storage/diskspace"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // growthEntryBytes is small enough for the WAL.
@@ -52,6 +53,57 @@ func growBuffer(t *testing.T, s *Store, states []storage.State, bytes int64) {
 
 	for s.active.bytes <= bytes {
 		appendToAll(t, s, states, growthEntryBytes)
+	}
+}
+
+// saturate writes until a write waits for a flush. It maintains the ballast as a node does, and
+// ends the flush when the ballast covers the largest buffers.
+func saturate(t *testing.T, s *Store, states []storage.State) {
+	t.Helper()
+	release := holdFlush(t, s, states)
+	s.growthTime = 0
+
+	var maintenance sync.WaitGroup
+	defer maintenance.Wait()
+	maintenance.Go(func() {
+		defer release()
+		polltest.Until(t, "the ballast covers the largest buffers", func() bool {
+			return s.RestoreBallast() == nil && s.base.ReplayableBufferBytes() >= s.base.WriteBufferBytes()
+		})
+	})
+
+	for held := s.lastFlush; s.lastFlush == held; {
+		appendToAll(t, s, states, growthEntryBytes)
+	}
+	s.flush()
+}
+
+func TestBufferGrowsOnlyAsFarAsBallastCoversIt(t *testing.T) {
+	options := testOptions(t, t.TempDir())
+	options.BallastBytes = 1 << 20
+	options.WriteBufferBytes = 8 << 20
+	s, states := newTestStoreWith(t, options)
+	if s.DiskSpace().Total < 256*options.WriteBufferBytes {
+		t.Skip("the file system is too small for the write buffers")
+	}
+
+	canGrow := func() bool {
+		s.growthTime = math.MaxInt64
+		s.active.bytes = 7 << 20
+		defer func() { s.active.bytes = 0 }()
+		return !s.isFull()
+	}
+
+	if err := s.RestoreBallast(); err != nil {
+		t.Fatal(err)
+	}
+	if canGrow() {
+		t.Error("a buffer may grow, although the ballast does not cover its replay")
+	}
+
+	saturate(t, s, states)
+	if !canGrow() {
+		t.Error("a buffer may not grow after the store was saturated and the ballast was restored")
 	}
 }
 
@@ -133,7 +185,7 @@ func TestBufferStopsGrowing(t *testing.T) {
 	}
 }
 
-// The ballast could not hold the replay of a grown buffer.
+// The flush of a grown buffer could take the disk far below its watermark.
 func TestBufferDoesNotGrowOnNearlyFullDisk(t *testing.T) {
 	options := testOptions(t, t.TempDir())
 	options.Watermarks = diskspace.Watermarks{FreePercent: 100}

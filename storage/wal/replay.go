@@ -23,6 +23,14 @@ func (l *recoveredLog) Files() []string { return segmentNames }
 // StagedPacks implements badger.WAL.
 func (l *recoveredLog) StagedPacks() []badger.StagedPack { return l.staged }
 
+// recordBytes returns the total size of the unflushed records.
+func (l *recoveredLog) recordBytes() (total int64) {
+	for _, r := range l.records {
+		total += int64(r.bytes)
+	}
+	return total
+}
+
 // Scan implements badger.WAL.
 //
 // Segments are reused without being cleared, so they contain flushed records as well as unflushed

@@ -21,7 +21,7 @@ type Store struct {
 	segments    *segmentWriter // nil if the WAL is disabled
 	disk        diskWrites
 	fatal       func(error)
-	bufferBytes int64         // size at which a due buffer is full
+	bufferBytes int64         // upper bound of bufferLimit
 	growthTime  time.Duration // maxGrowthTime, except in tests
 
 	dir        string
@@ -125,7 +125,7 @@ func Open(o badger.Options) (*Store, error) {
 			base.Close())
 	}
 
-	base.SpaceGuard().FinishStartup()
+	base.FinishStartup()
 	if o.ErasureDeadline > 0 {
 		s.startEraser(o.ErasureDeadline, logger)
 	}
@@ -142,6 +142,10 @@ func (s *Store) replayAndFlush(recovered *recoveredLog) error {
 	if err := s.markSkipped(recovered); err != nil {
 		return err
 	}
+
+	// Each release of ballast takes a second, so release the space for all flushes together. If the
+	// ballast is too small for that, the flushes report it and wait.
+	_ = s.base.SpaceGuard().Ensure(recovered.recordBytes())
 
 	flush := func() error { return s.writeThrough(writeBatch{}, blockWAL) }
 	if err := s.replay(recovered, flush); err != nil || s.active.isEmpty() {
@@ -293,6 +297,8 @@ func (s *Store) appendToWAL(w writeBatch, effects []appendEffect) error {
 
 // startFlush flushes the active buffer in the background. The caller must hold s.writer.
 func (s *Store) startFlush() error {
+	s.requestBallast()
+
 	b, job, err := s.switchBuffers()
 	if err != nil {
 		return err

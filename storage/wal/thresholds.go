@@ -91,10 +91,30 @@ func (w *writeBatch) fitsWhenStaged() bool {
 	return cost.Plus(new(writeBuffer).longAppendCost()).Fits() && w.entryCount()*entryMemoryBytes <= maxRecordBytes
 }
 
+// bufferLimit returns the size at which a due buffer is full. Above it, the buffer would exceed its
+// share of memory, or its replay might not fit on a full disk.
+func (s *Store) bufferLimit() int64 { return min(s.bufferBytes, s.base.ReplayableBufferBytes()) }
+
+// preferredFlushBytes returns the size at which the active buffer is due if bufferLimit allows it.
+func (s *Store) preferredFlushBytes() int64 {
+	return min(replicaFlushBytes*int64(len(s.active.changed)), maxFlushBytes)
+}
+
+// requestBallast requests ballast for the size that the active buffer would have reached without
+// bufferLimit, so that later buffers can reach it. It is called before a flush.
+func (s *Store) requestBallast() {
+	switch {
+	case s.active.bytes <= minFlushBytes: // its size is not the reason for the flush
+	case s.isFlushIdle():
+		s.base.RequestBufferBytes(s.preferredFlushBytes())
+	default:
+		s.base.RequestBufferBytes(s.bufferBytes)
+	}
+}
+
 // isDue reports whether the active buffer is large enough for a flush.
 func (s *Store) isDue() bool {
-	forReplicas := replicaFlushBytes * int64(len(s.active.changed))
-	limit := max(min(forReplicas, s.bufferBytes, maxFlushBytes), minFlushBytes)
+	limit := max(min(s.preferredFlushBytes(), s.bufferLimit()), minFlushBytes)
 	return s.active.stagedBytes >= maxStagedBytes || s.active.bytes > limit
 }
 
@@ -104,9 +124,9 @@ func (s *Store) isFull() bool {
 		return false
 	}
 
-	// The replay of grown buffers would far exceed the ballast, so growth needs free space.
+	// The flush of a grown buffer could take a nearly full disk far below its watermark.
 	b := s.active
-	atLimit := b.bytes > s.bufferBytes || b.stagedBytes >= maxStagedBytes
+	atLimit := b.bytes > s.bufferLimit() || b.stagedBytes >= maxStagedBytes
 	return atLimit || s.base.IsSpaceLow() || time.Since(b.created) >= s.growthTime
 }
 

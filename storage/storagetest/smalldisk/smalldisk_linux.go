@@ -51,3 +51,21 @@ func Fill(t testing.TB, dir string) (free func()) {
 		}
 	}
 }
+
+// Shrink reduces a file system from Mount to its used space, and returns a function that restores
+// its size. Unlike Fill, it needs no memory, so it suits a large file system.
+func Shrink(t testing.TB, dir string) (restore func()) {
+	t.Helper()
+	var stat unix.Statfs_t
+	if err := unix.Statfs(dir, &stat); err != nil {
+		t.Fatal(err)
+	}
+
+	resize := func(blocks uint64) {
+		if err := unix.Mount("tmpfs", dir, "tmpfs", unix.MS_REMOUNT, fmt.Sprint("nr_blocks=", blocks)); err != nil {
+			t.Fatalf("resize tmpfs: %v", err)
+		}
+	}
+	resize(stat.Blocks - stat.Bfree)
+	return func() { resize(stat.Blocks) }
+}

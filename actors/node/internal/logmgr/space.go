@@ -21,7 +21,7 @@ import (
 // both.
 type DiskConfig struct {
 	Watermarks diskspace.Watermarks
-	// BallastBytes is the size of a placeholder file that shrinks when the disk is completely full.
+	// BallastBytes is the initial size of a file that shrinks when the disk is completely full.
 	BallastBytes int64
 	SlowSync     time.Duration // a sync that takes longer is reported
 	// DisableExtents stores all records in Badger.
@@ -33,6 +33,7 @@ type DiskConfig struct {
 const (
 	spaceCheckInterval  = 100 * time.Millisecond // interval between free space checks
 	spaceResendInterval = 5 * time.Second        // periodic resend, in case a report was lost
+	ballastInterval     = time.Second            // short, because the write buffers cannot grow before the ballast
 )
 
 // WriteBacklog reports the bytes queued for writing.
@@ -121,14 +122,14 @@ func (s *SpaceMonitor) checkAndBroadcast(now time.Time) {
 	}
 }
 
-// MaintainBallast recreates the ballast file whenever the level is OK, until the node stops.
+// MaintainBallast restores or enlarges the ballast whenever the level is OK, until the node stops.
 func (s *SpaceMonitor) MaintainBallast() {
 	b, ok := s.options.Store.(storage.BallastRestorer)
 	if !ok || s.options.Disk.BallastBytes == 0 {
 		return
 	}
 
-	s.nodeCtx.Every(spaceResendInterval, func(time.Time) {
+	s.nodeCtx.Every(ballastInterval, func(time.Time) {
 		if s.LocalLevel() != diskspace.OK {
 			return
 		}

@@ -167,8 +167,9 @@ var Settings = []Setting{
 		Doc: "Minimum free space as a percentage of the data.dir file system. The larger of this " +
 			"threshold and disk.free.min.bytes applies.", validate: validatePercent},
 	{Name: "disk.ballast.bytes", Group: "Disk", Default: strconv.Itoa(startup.DefaultBallastBytes),
-		Doc: "Size in bytes of a ballast file that reserves disk space. The node shrinks it if the " +
-			"disk is completely full. 0 disables it.", validate: validateNonNegativeInt},
+		Doc: "Initial size in bytes of a ballast file that reserves disk space. The node enlarges it under " +
+			"load to cover crash recovery, and shrinks it if the disk is completely full. 0 disables it.",
+		validate: validateNonNegativeInt},
 	{
 		Name:     "disk.slow.sync.threshold",
 		Group:    "Disk",

@@ -7,8 +7,8 @@ import (
 	"os"
 )
 
-// ballastBytes returns the size of the ballast file, or 0 if it is missing.
-func (g *Guard) ballastBytes() int64 {
+// BallastBytes returns the size of the ballast file, or 0 if it is missing.
+func (g *Guard) BallastBytes() int64 {
 	info, err := os.Stat(g.BallastPath)
 	if err != nil {
 		return 0
@@ -16,11 +16,22 @@ func (g *Guard) ballastBytes() int64 {
 	return info.Size()
 }
 
-// FinishStartup retains half of the remaining ballast for the next startup.
+// RetainedBytes returns the part of the ballast that only the next startup may release. It
+// decreases only if RestoreBallast truncates the file.
+func (g *Guard) RetainedBytes() int64 {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.retained
+}
+
+// retainedPart returns the bytes to retain of a ballast of the given size.
+func (g *Guard) retainedPart(size int64) int64 { return max(size/2, size-g.RunningBytes) }
+
+// FinishStartup retains a part of the remaining ballast for the next startup.
 func (g *Guard) FinishStartup() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.retained = g.ballastBytes() / 2
+	g.retained = g.retainedPart(g.BallastBytes())
 }
 
 // shrinkBallast raises the free space to at least wantFree bytes. It releases nothing if the ballast
@@ -29,7 +40,7 @@ func (g *Guard) shrinkBallast(wantFree int64) (released bool, err error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 
-	size := g.ballastBytes()
+	size := g.BallastBytes()
 	missing := wantFree - g.FreeBytes()
 	if missing <= 0 || size-missing < g.retained {
 		return false, nil
@@ -49,21 +60,24 @@ func (g *Guard) shrinkBallast(wantFree int64) (released bool, err error) {
 	return true, nil
 }
 
-// RestoreBallast resizes the ballast file to the given size, and retains half of it for the next
+// RestoreBallast resizes the ballast file to the given size, and retains a part of it for the next
 // startup. After an error, the file may be smaller.
-func (g *Guard) RestoreBallast(bytes int64) error {
+func (g *Guard) RestoreBallast(bytes int64) (err error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 
-	size := g.ballastBytes()
-	g.retained = bytes / 2
+	size := g.BallastBytes()
 	switch {
 	case size > bytes:
-		return os.Truncate(g.BallastPath, bytes)
+		g.retained = 0
+		err = os.Truncate(g.BallastPath, bytes)
 	case size < bytes:
-		return appendRandom(g.BallastPath, bytes-size)
+		err = appendRandom(g.BallastPath, bytes-size)
 	}
-	return nil
+
+	// Unflushed writes may rely on the bytes that are already retained.
+	g.retained = max(g.retained, g.retainedPart(g.BallastBytes()))
+	return err
 }
 
 // appendRandom appends n random bytes to path, because zeros would reserve no space on a

@@ -31,7 +31,10 @@ type Guard struct {
 	FreeBytes   func() int64 // free disk space; math.MaxInt64 if it is unknown
 	Headroom    int64        // bytes that must remain free after a write
 	BallastPath string
-	Logger      *slog.Logger
+	// RunningBytes is the part of the ballast that a running node may release. It never releases
+	// more than half, and retains the rest for its next startup.
+	RunningBytes int64
+	Logger       *slog.Logger
 
 	blocked atomic.Int32 // callers of Wait
 

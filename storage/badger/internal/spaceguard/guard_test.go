@@ -25,8 +25,8 @@ func onFullDisk(t *testing.T, f func(*testing.T, *disk)) {
 	synctest.Test(t, func(t *testing.T) {
 		d, path := new(disk), filepath.Join(t.TempDir(), "BALLAST")
 		d.Guard = &Guard{
-			FreeBytes: func() int64 { return max(d.capacity.Load()-d.ballastBytes(), 0) },
-			Headroom:  8 * mib, BallastPath: path, Logger: slog.New(slog.DiscardHandler),
+			FreeBytes: func() int64 { return max(d.capacity.Load()-d.BallastBytes(), 0) },
+			Headroom:  8 * mib, RunningBytes: 32 * mib, BallastPath: path, Logger: slog.New(slog.DiscardHandler),
 		}
 		if err := errors.Join(os.WriteFile(path, nil, 0o600), os.Truncate(path, 64*mib)); err != nil {
 			t.Fatal(err)
@@ -36,7 +36,7 @@ func onFullDisk(t *testing.T, f func(*testing.T, *disk)) {
 	})
 }
 
-func (d *disk) setFree(bytes int64) { d.capacity.Store(d.ballastBytes() + bytes) }
+func (d *disk) setFree(bytes int64) { d.capacity.Store(d.BallastBytes() + bytes) }
 
 func TestEnsureReleasesOnlyNecessaryBallast(t *testing.T) {
 	for name, c := range map[string]struct {
@@ -62,7 +62,7 @@ func TestEnsureReleasesOnlyNecessaryBallast(t *testing.T) {
 			if !errors.Is(err, c.wantErr) {
 				t.Errorf("%s: got error %v, want %v", name, err, c.wantErr)
 			}
-			if got := d.ballastBytes(); got != c.wantBallast*mib {
+			if got := d.BallastBytes(); got != c.wantBallast*mib {
 				t.Errorf("%s: ballast bytes = %v, want %v", name, got, c.wantBallast*mib)
 			}
 		})
@@ -96,7 +96,7 @@ func TestWaitBlocksWhileAnotherProgramTakesReleasedSpace(t *testing.T) {
 		if got := d.IsBlocked(); !got {
 			t.Errorf("IsBlocked on a full disk = %v, want true", got)
 		}
-		if got := d.ballastBytes(); got < 32*mib {
+		if got := d.BallastBytes(); got < 32*mib {
 			t.Errorf("the ballast has %d bytes, want at least 32 MiB", got)
 		}
 
@@ -143,9 +143,34 @@ func TestRestoreBallastGrowsAndShrinks(t *testing.T) {
 			if err := d.RestoreBallast(want); err != nil {
 				t.Errorf("RestoreBallast(%d): %v", want, err)
 			}
-			if got := d.ballastBytes(); got != want {
+			if got := d.BallastBytes(); got != want {
 				t.Errorf("ballast bytes = %v, want %v", got, want)
 			}
+		}
+	})
+}
+
+func TestRunningNodeRetainsEnlargedBallast(t *testing.T) {
+	onFullDisk(t, func(t *testing.T, d *disk) {
+		if err := os.Truncate(d.BallastPath, 200*mib); err != nil {
+			t.Fatal(err)
+		}
+		d.setFree(0)
+		d.FinishStartup()
+
+		if err := d.Ensure(25 * mib); !errors.Is(err, syscall.ENOSPC) {
+			t.Errorf("write that exceeds RunningBytes: got error %v, want ENOSPC", err)
+		}
+		if err := d.Ensure(24 * mib); err != nil {
+			t.Errorf("write within RunningBytes: %v", err)
+		}
+
+		// A partial restore must not expose the retained bytes to the running node.
+		if err := d.RestoreBallast(169 * mib); err != nil {
+			t.Fatal(err)
+		}
+		if got, want := d.RetainedBytes(), int64(168*mib); got != want {
+			t.Errorf("retained bytes = %d, want %d", got, want)
 		}
 	})
 }
