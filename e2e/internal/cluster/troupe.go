@@ -50,8 +50,9 @@ func (t Troupe) Command(c *Cluster, n *Node) (*exec.Cmd, error) {
 		"--bulk.listen=" + n.addrForPort(n.Ports.Bulk),
 		"--http.listen=" + n.httpListenAddr(),
 		"--log.format=text",
-		// Disk-full tests override these thresholds.
-		"--disk.free.min.bytes=0", "--disk.free.min.percent=0", "--disk.ballast.bytes=0",
+		// Disk-full tests override these thresholds. Without any watermark, the store would neither
+		// preallocate nor cache its commits, unlike with the defaults.
+		"--disk.free.min.bytes=1", "--disk.free.min.percent=0", "--disk.ballast.bytes=0",
 	}
 
 	switch {
