@@ -200,11 +200,15 @@ var errBacklogOverflow = errors.New("its large response would wait for earlier r
 
 // overflowsBacklog reports whether p's response must not be queued. reserveBacklog admits a request
 // before the size of its response is known. Many connections could therefore be admitted at once,
-// and then each queue a response that echoes a huge request. Ordinary responses are exempt, because
-// pausing their connections suffices.
+// and then each queue a response that echoes a huge request. Healthy clients also receive large
+// responses, but those far exceed their requests.
 func (p *Pending) overflowsBacklog() bool {
-	echoesLargeRequest := p.bytes > maxSmallRequestBytes && p.backlogBytes > maxConnBacklogBytes
-	return echoesLargeRequest && p.conn.server.backlogBudget.isOverflowing(p.requestGrant.tenant)
+	if p.backlogBytes <= maxConnBacklogBytes {
+		return false
+	}
+
+	echoesRequest := p.backlogBytes <= 2*p.requestGrant.heldBytes()
+	return echoesRequest && p.conn.server.backlogBudget.isOverflowing(p.requestGrant.tenant)
 }
 
 // removeFromBacklog releases p's backlog usage after its response is sent or discarded.

@@ -41,8 +41,8 @@
 //     the rebalance ends (TestParkedRequestVacatesOverLimitSlot).
 //   - Small requests other than Produce have a reserve of 1/8. Otherwise, writes that wait for a
 //     commit block heartbeats (TestReserveAdmitsHeartbeatToFullBudget).
-//   - Each tenant can always use 16 KiB for them. Otherwise, other tenants block its heartbeats
-//     with waiting JoinGroups (TestGuaranteedMemoryAdmitsHeartbeatToFullReserve).
+//   - Each tenant can use 16 KiB for them, whatever the load. Otherwise, other tenants block its
+//     heartbeats with JoinGroups (TestGuaranteedMemoryAdmitsHeartbeatToFullReserve).
 //   - A request overtakes partially received requests of a larger size class. The classes end at
 //     64 KiB and 2 MiB. Without the first, slow batches block all clients
 //     (TestAdmissionUnderAttack). Without the second, one huge upload blocks ordinary producers
@@ -57,10 +57,10 @@
 //
 //   - The response budget grants a fetch at most a quarter of its free memory. Otherwise, clients
 //     that do not read exhaust memory (TestAdmissionUnderAttack).
-//   - Any other large response replaces its request in the request budget until it is sent.
-//     Otherwise, slow readers exhaust memory (TestUnsentResponseReplacesItsRequest). It is
-//     overtaken and disconnected like a slow upload, because it would otherwise block requests for
-//     as long as its client reads (TestSlowReaderClosedAfterBlockingRequests).
+//   - Any other large response retains request memory until it is sent. Otherwise, slow readers of
+//     responses that echo their requests exhaust memory (TestUnsentResponseRetainsRequestMemory).
+//     Its request is overtaken and disconnected like a slow upload, because it would otherwise block
+//     requests for as long as its client reads (TestSlowReaderClosedAfterBlockingRequests).
 //   - A connection builds fetch responses in request order. Otherwise, later responses take the
 //     memory that the first needs (TestResponsesBuiltInRequestOrder).
 //   - Above 1/8 of the budget, the pacer limits a response to one second of its client's reading,
@@ -70,8 +70,8 @@
 //     grants six times as long (TestResponseTimeoutDependsOnRate).
 //   - The backlog budget stops pipelining when it is full. Otherwise, responses accumulate after
 //     long polls without bound (TestBacklogBoundedAcrossConnections).
-//   - At twice that budget, a large response to a large request closes its connection. Otherwise,
-//     every connection that was admitted earlier queues one (TestBacklogBoundedForLargeRequests).
+//   - At twice that budget, the echo of a huge request closes its connection. Otherwise, every
+//     connection that was admitted earlier queues one (TestBacklogBoundedForEchoedRequests).
 //   - A long poll is expedited if its backlog is needed or its reader stays paused. A paused reader
 //     cannot detect a disconnect, so a vanished client would otherwise hold memory until the
 //     timeout that it chose (TestBacklogReleasedAfterDisconnect, TestAdmissionUnderAttack).
@@ -98,13 +98,13 @@
 // when its memory is released or fits the limit, so the excess cannot accumulate. Requests that
 // vacate a slot to wait in their handlers are the exception. They retain less than 128 KiB per
 // tenant, because the tenant loses its access to the slots at 64 KiB. Each tenant also has its
-// guaranteed 16 KiB. Decoding can raise the request in a slot to 2L, and a response that exceeds
-// its request pauses further requests.
+// guaranteed 16 KiB. Decoding can raise the request in a slot to 2L.
 //
 // Fetch responses and the backlog take at most 8/7 of their budgets. These limits are soft: a
 // single batch can exceed its grant, and a response can exceed its backlog reservation. Each
 // connection also has small buffers, and the responses that it is writing or will write next. Those
-// are uncharged only if they are small, or respond to a request of at most 4 KiB.
+// are charged only for their records and for the memory of their requests. A description of much
+// cluster state, such as the metadata of all topics, is limited only by the number of connections.
 //
 // # Why clients make progress
 //

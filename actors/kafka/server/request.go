@@ -90,7 +90,8 @@ type Pending struct {
 	responseGrant  responseGrant // memory held in the response budget
 	releaseBuffers func()        // releases the buffers backing the response; may be nil
 	backlogBytes   int64         // response size, if it was queued after unsent responses
-	sending        bool          // the response is charged to requestGrant; see unsent.go
+	charged        atomic.Bool   // the response is accounted for, so the request memory may be released
+	sending        bool          // beginSend was called on requestGrant
 	reserved       atomic.Int64  // backlog bytes reserved until the response is built
 	mayBeLarge     bool          // counted as a potentially large response
 	due            dueSignal
@@ -123,7 +124,7 @@ func (p *Pending) Hold() (release func()) {
 func (p *Pending) releaseHold() {
 	// Do not wait for the connection's reference, because the response may be queued behind a long
 	// poll.
-	if p.activeHolds.Add(-1) == 0 && p.done.Load() {
+	if p.activeHolds.Add(-1) == 0 && p.charged.Load() {
 		p.releaseRequestMemory()
 	}
 	p.unref()

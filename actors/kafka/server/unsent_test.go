@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/troupe-mq/troupe/protocol"
 )
 
 // startPipeServer returns a server for in-memory connections, which have no socket buffers. It must
@@ -28,7 +30,7 @@ func discardResponse(c client, bytesPerSecond int) error {
 	return reader.readFrame()
 }
 
-func TestUnsentResponseReplacesItsRequest(t *testing.T) {
+func TestUnsentResponseRetainsRequestMemory(t *testing.T) {
 	const requestBytes = 512 * kib
 
 	tests := []struct {
@@ -37,9 +39,9 @@ func TestUnsentResponseReplacesItsRequest(t *testing.T) {
 		holds              bool // like Produce
 		minUsage, maxUsage int64
 	}{
-		{name: "large response", responseBytes: 2 * mib, minUsage: 2 * mib, maxUsage: 3 * mib},
-		{name: "large response after a hold", responseBytes: 2 * mib, holds: true, minUsage: 2 * mib, maxUsage: 3 * mib},
-		{name: "response below the request", responseBytes: 128 * kib, minUsage: 128 * kib, maxUsage: 192 * kib},
+		{name: "echo", responseBytes: 128 * kib, minUsage: 128 * kib, maxUsage: 192 * kib},
+		{name: "echo after a hold", responseBytes: 128 * kib, holds: true, minUsage: 128 * kib, maxUsage: 192 * kib},
+		{name: "response above the request", responseBytes: 2 * mib, minUsage: requestBytes, maxUsage: requestBytes + kib},
 		{name: "small response", responseBytes: kib, minUsage: 0, maxUsage: 0},
 		{name: "small response after a hold", responseBytes: kib, holds: true, minUsage: 0, maxUsage: 0},
 	}
@@ -79,7 +81,7 @@ func TestUnsentResponseReplacesItsRequest(t *testing.T) {
 func TestSlowReaderClosedAfterBlockingRequests(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const (
-			mediumBytes = 128 * kib
+			mediumBytes = 3 * mib / 2
 			readRate    = 16 * kib // sufficient for the write timeout, but the response takes minutes
 		)
 		large := make(chan kmsg.Response, 1)
@@ -131,44 +133,54 @@ func TestSlowReaderClosedAfterBlockingRequests(t *testing.T) {
 }
 
 // All connections are admitted while the backlog is empty, and complete their requests afterward.
-func TestBacklogBoundedForLargeRequests(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		const (
-			connections   = 20
-			responseBytes = 2 * mib
-			headBytes     = sizePrefixBytes + apiKeyBytes
-		)
-		response := newLargeResponse(responseBytes)
-		s := startPipeServer(t, Options{ResponseBytes: 16 * mib}, func(r *Request, p *Pending) {
-			if _, isLongPoll := r.Body.(*kmsg.FetchRequest); !isLongPoll {
-				p.Resolve(response)
-				return
-			}
-			go func() {
-				<-r.Connection.Closed
-				p.Resolve(nil)
-			}()
+func TestBacklogBoundedForEchoedRequests(t *testing.T) {
+	const responseBytes = 2 * mib
+
+	// With a limit of 4 MiB, the fourth response raises the backlog above twice the limit.
+	tests := []struct {
+		name         string
+		requestBytes int
+		wantQueued   int64
+	}{
+		{name: "responses echo their requests", requestBytes: responseBytes, wantQueued: 4},
+		{name: "responses describe the cluster", requestBytes: 128 * kib, wantQueued: 10},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				response := newLargeResponse(responseBytes)
+				s := startPipeServer(t, Options{ResponseBytes: 16 * mib}, func(r *Request, p *Pending) {
+					if _, isLongPoll := r.Body.(*kmsg.FetchRequest); !isLongPoll {
+						p.Resolve(response)
+						return
+					}
+					go func() {
+						<-r.Connection.Closed
+						p.Resolve(nil)
+					}()
+				})
+
+				const headBytes = sizePrefixBytes + apiKeyBytes
+				request := produceRequest(test.requestBytes)
+				var clients []client
+				for range 10 {
+					c := s.dial()
+					c.send(longPollRequest(time.Hour))
+					c.send(request[:headBytes])
+					clients = append(clients, c)
+				}
+				synctest.Wait()
+
+				for _, c := range clients {
+					c.send(request[headBytes:])
+					synctest.Wait()
+				}
+
+				queued := s.backlogBudget.bytes.Load() / int64(protocol.ResponseMemoryBytes(response))
+				if queued != test.wantQueued {
+					t.Errorf("queued responses: got %d, want %d", queued, test.wantQueued)
+				}
+			})
 		})
-
-		request := produceRequest(128 * kib)
-		var clients []client
-		for range connections {
-			c := s.dial()
-			c.send(longPollRequest(time.Hour))
-			c.send(request[:headBytes])
-			clients = append(clients, c)
-		}
-		synctest.Wait()
-
-		for _, c := range clients {
-			c.send(request[headBytes:])
-			synctest.Wait()
-		}
-
-		threshold := 2 * s.backlogBudget.limit
-		oneResponse := int64(responseBytes * 3 / 2) // in memory, it is larger than its encoding
-		if got := s.backlogBudget.bytes.Load(); got <= threshold || got > threshold+oneResponse {
-			t.Errorf("queued responses: got %d bytes, want one response more than %d", got, threshold)
-		}
-	})
+	}
 }
