@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -95,7 +96,7 @@ func (c *buildComparison) addBuild(name, arg string) (err error) {
 		return err
 	}
 
-	b.settings = append(parseSettings(fields[1:]), cluster.WithFlavor(cluster.Troupe{Binary: b.path}))
+	b.settings = parseSettings(fields[1:])
 	b.Versions, err = readVersions(b.path)
 	c.Builds = append(c.Builds, b)
 	return err
@@ -161,7 +162,8 @@ func (c *buildComparison) runRound(ctx context.Context, o *options, w fixedWorkl
 		order := rand.Perm(len(c.Builds))
 		var targets []*fixedTarget
 		for _, i := range order {
-			t := o.startFixed(ctx, h, w, c.Builds[i].settings...)
+			binary := cluster.WithFlavor(cluster.Troupe{Binary: copyBinary(h, c.Builds[i].path)})
+			t := o.startFixed(ctx, h, w, append(c.Builds[i].settings, binary)...)
 			if c.Builds[i].Name == injectedControl {
 				t.operate = injectWork(t.operate)
 			}
@@ -180,6 +182,30 @@ func (c *buildComparison) runRound(ctx context.Context, o *options, w fixedWorkl
 		}
 		return nil
 	})
+}
+
+// copyBinary returns the path of a new copy of the executable at path, which lasts as long as h.
+//
+// The way that a file was written determines the folios that cache it, and thus the resident memory
+// of its processes. That effect would recur in every round, so the confidence interval would
+// attribute it to the code. An A/A control that shared the baseline's file could not detect it.
+func copyBinary(h *Host, path string) string {
+	data, err := os.ReadFile(path)
+	if err != nil {
+		h.Fatalf("read the troupe binary: %v", err)
+	}
+
+	dir, err := os.MkdirTemp("", "troupe-build-")
+	if err != nil {
+		h.Fatalf("copy the troupe binary: %v", err)
+	}
+	h.Cleanup(func() { os.RemoveAll(dir) })
+
+	copyPath := filepath.Join(dir, "troupe")
+	if err := os.WriteFile(copyPath, data, 0o755); err != nil {
+		h.Fatalf("copy the troupe binary: %v", err)
+	}
+	return copyPath
 }
 
 // injectWork returns an operation that runs operate twice in injectedPercent of its calls.
