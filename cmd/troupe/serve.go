@@ -221,7 +221,8 @@ const startupStopDelay = 3 * time.Second
 var errStartupInterrupted = errors.New("startup was interrupted by a signal; the next start recovers the store")
 
 // startUnlessStopped returns the result of start, or errStartupInterrupted if start is still
-// running after a signal and the given delay. In the first case, the signal remains in the channel.
+// running the given delay after a signal, or at a second signal. If it returns the result of start,
+// a signal remains in the channel.
 //
 // A startup cannot be canceled, and waits indefinitely on a full or stalled disk. Abandoning it is
 // safe, because the store tolerates a crash at any step.
@@ -236,19 +237,22 @@ func startUnlessStopped(
 		done <- err
 	}()
 
+	var first os.Signal
 	select {
 	case err := <-done:
 		return b, err
-	case s := <-signals:
-		select {
-		case signals <- s: // for the graceful shutdown
-		default: // further signals are pending
-		}
+	case first = <-signals:
 	}
 
 	select {
 	case err := <-done:
+		select {
+		case signals <- first: // for the graceful shutdown
+		default: // further signals are pending
+		}
 		return b, err
+	case <-signals:
+		return nil, errStartupInterrupted
 	case <-time.After(delay):
 		return nil, errStartupInterrupted
 	}
