@@ -220,9 +220,9 @@ const startupStopDelay = 3 * time.Second
 // errStartupInterrupted means that the node is still starting, so the process must exit.
 var errStartupInterrupted = errors.New("startup was interrupted by a signal; the next start recovers the store")
 
-// startUnlessStopped returns the result of start, or errStartupInterrupted if start is still
-// running the given delay after a signal, or at a second signal. If it returns the result of start,
-// a signal remains in the channel.
+// startUnlessStopped runs start and returns its result. After a signal, start must finish within
+// delay and before a second signal, or the result is errStartupInterrupted. If start finishes in
+// time, the signal is returned to the channel, so that the caller shuts down gracefully.
 //
 // A startup cannot be canceled, and waits indefinitely on a full or stalled disk. Abandoning it is
 // safe, because the store tolerates a crash at any step.

@@ -55,9 +55,10 @@ func TestStartupEndsAfterStopSignal(t *testing.T) {
 		signals     int
 		wantErr     error
 		wantElapsed time.Duration
+		wantPending int // signals left for the graceful shutdown
 	}{
 		{name: "slow startup without a signal", startupTime: time.Hour, wantElapsed: time.Hour},
-		{name: "short startup", startupTime: time.Second, signals: 1, wantElapsed: time.Second},
+		{name: "short startup", startupTime: time.Second, signals: 1, wantElapsed: time.Second, wantPending: 1},
 		{
 			name: "blocked startup", startupTime: time.Hour, signals: 1,
 			wantErr: errStartupInterrupted, wantElapsed: startupStopDelay,
@@ -88,8 +89,8 @@ func TestStartupEndsAfterStopSignal(t *testing.T) {
 				if got := time.Since(began); got != test.wantElapsed {
 					t.Errorf("returned after %v, want %v", got, test.wantElapsed)
 				}
-				if got := len(signals); err == nil && got != test.signals {
-					t.Errorf("signals left for the graceful shutdown = %d, want %d", got, test.signals)
+				if got := len(signals); got != test.wantPending {
+					t.Errorf("signals left for the graceful shutdown = %d, want %d", got, test.wantPending)
 				}
 			})
 		})
