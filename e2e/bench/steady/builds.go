@@ -163,7 +163,9 @@ func (c *buildComparison) runRound(ctx context.Context, o *options, w fixedWorkl
 		var targets []*fixedTarget
 		for _, i := range order {
 			binary := cluster.WithFlavor(cluster.Troupe{Binary: copyBinary(h, c.Builds[i].path)})
-			t := o.startFixed(ctx, h, w, append(c.Builds[i].settings, binary)...)
+			settings := append(slices.Clone(c.Builds[i].settings), binary)
+
+			t := o.startFixed(ctx, h, w, settings...)
 			if c.Builds[i].Name == injectedControl {
 				t.operate = injectWork(t.operate)
 			}
@@ -184,11 +186,12 @@ func (c *buildComparison) runRound(ctx context.Context, o *options, w fixedWorkl
 	})
 }
 
-// copyBinary returns the path of a new copy of the executable at path, which lasts as long as h.
+// copyBinary copies the executable at path to a temporary directory and returns the new path. The
+// host's cleanup deletes the copy.
 //
-// The way that a file was written determines the folios that cache it, and thus the resident memory
-// of its processes. That effect would recur in every round, so the confidence interval would
-// attribute it to the code. An A/A control that shared the baseline's file could not detect it.
+// Identical binaries differed by 4% in resident memory when the linker wrote one file and cp wrote
+// the other. Such a bias recurs in every round, so it looks like an effect of the code. Writing
+// all binaries in the same way removes it.
 func copyBinary(h *Host, path string) string {
 	data, err := os.ReadFile(path)
 	if err != nil {
