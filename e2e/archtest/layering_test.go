@@ -9,14 +9,14 @@ import (
 	"testing"
 )
 
-// layers maps each top-level directory to the other top-level directories that it may import.
+// layers maps each top-level directory to the other directories that it may import.
 var layers = map[string][]string{
 	"e2e":      {"cmd", "actors", "raft", "storage", "protocol"},
 	"cmd":      {"actors", "raft", "storage", "protocol"},
 	"actors":   {"raft", "storage", "protocol"},
 	"raft":     {"storage", "protocol"},
 	"storage":  nil,
-	"protocol": nil,
+	"protocol": {"storage/invariants"},
 }
 
 // sharedTestHelpers may be imported by tests in any layer.
@@ -156,6 +156,7 @@ func TestLayeringWithinLayers(t *testing.T) {
 		{"actors/node/internal", "actors/kafka/handler", "put shared types in actors/component/clusterinfo"},
 		{"actors/kafka", "actors/node", "handlers access the node through handler.Cluster"},
 		{"actors/component/clusterinfo", "actors", "clusterinfo is a leaf package"},
+		{"storage/invariants", "storage", "every layer may import invariants, so it is a leaf package"},
 	} {
 		requireExist(t, rule.to)
 		for _, f := range productionFiles(t, rule.from) {

@@ -14,8 +14,12 @@ import (
 	"github.com/troupe-mq/troupe/actors/transport"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/invariants"
 	"github.com/troupe-mq/troupe/storage/objstore"
 )
+
+// The simulator also runs outside tests, and must check the nodes' own assertions there too.
+func init() { invariants.Enable() }
 
 // Options configures a simulation. Equal options produce identical runs.
 type Options struct {
