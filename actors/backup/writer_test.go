@@ -21,6 +21,7 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/objstore"
+	"github.com/troupe-mq/troupe/storage/storagetest/goldentest"
 	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 )
 
@@ -241,15 +242,15 @@ func TestTieredSegmentsAreSharedAndHeld(t *testing.T) {
 func TestPointFormatIsStable(t *testing.T) {
 	text, err := os.ReadFile("testdata/point-v2.json")
 	noError(t, err)
-	var object, want bytes.Buffer
+	var object bytes.Buffer
 	w := gzip.NewWriter(&object)
 	_, err = w.Write(text)
-	noError(t, errors.Join(err, w.Close(), json.Compact(&want, text)))
+	noError(t, errors.Join(err, w.Close()))
 	p, err := decodePoint(object.Bytes())
 	noError(t, err)
-	if got, _ := json.Marshal(p); string(got) != want.String() {
-		t.Errorf("got %s, want %s", got, &want)
-	}
+	got, err := json.Marshal(p)
+	noError(t, err)
+	goldentest.CheckSuperset(t, got, text)
 	p.Topics[0].Partitions[0].Segments[0].Start++
 	wantError(t, p.validate(), "do not cover")
 	p.Version++

@@ -1,11 +1,9 @@
 package node
 
 import (
-	"bytes"
 	"encoding/json"
 	"flag"
 	"maps"
-	"os"
 	"path/filepath"
 	"reflect"
 	"regexp"
@@ -14,9 +12,12 @@ import (
 	"testing"
 
 	"github.com/troupe-mq/troupe/raft/metadata"
+	"github.com/troupe-mq/troupe/storage/storagetest/goldentest"
 )
 
-var update = flag.Bool("update", false, "rewrite the golden files; use only for added messages or fields")
+var update = flag.Bool("update", false, "create golden files for new messages and fields")
+
+const goldenMessagesDir = "testdata/messages"
 
 // rpcMessages returns a zero value of every JSON request and response type, keyed by golden file
 // name.
@@ -30,6 +31,11 @@ func rpcMessages(t *testing.T) map[string]reflect.Value {
 		}
 		if f.Response != nil && f.Response != f.Request {
 			all[name+"-response"] = reflect.New(f.Response).Elem()
+		}
+
+		// An RPC without JSON types gets an empty golden file, which pins its name.
+		if f.Request == nil && f.Response == nil {
+			all[name] = reflect.New(reflect.TypeFor[struct{}]()).Elem()
 		}
 	}
 	return all
@@ -74,62 +80,33 @@ func fillNonZero(v reflect.Value) {
 	}
 }
 
-// RPC encodings must stay stable so that different versions interoperate. After adding a field,
-// regenerate the golden file and check that the field is the only difference.
+// encodeFilled sets every field of the message v, and returns its encoding.
+func encodeFilled(t *testing.T, v reflect.Value) []byte {
+	t.Helper()
+	fillNonZero(v)
+	b, err := metadata.Marshal(v.Interface())
+	if err != nil {
+		t.Fatalf("%s: %v", v.Type(), err)
+	}
+	return b
+}
+
+// RPCs keep their names and only gain fields, so that different versions interoperate.
 func TestGoldenMessages(t *testing.T) {
 	all := rpcMessages(t)
+	goldentest.CheckAllUsed(t, goldenMessagesDir, func(name string) bool { return all[name].IsValid() })
+
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		v := all[name]
-		fillNonZero(v)
-		got, err := metadata.Marshal(v.Interface())
-		if err != nil {
-			t.Fatalf("%s: %v", name, err)
-		}
-		path := filepath.Join("testdata", "messages", name+".json")
-		if *update {
-			if err := os.WriteFile(path, got, 0o644); err != nil {
-				t.Fatal(err)
-			}
-		}
-		want, err := os.ReadFile(path)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if !bytes.Equal(got, want) {
-			t.Errorf("%s: encoded as\n%s\nwant\n%s", name, got, want)
-		}
+		encoded := encodeFilled(t, v)
+		goldentest.CheckJSON(t, filepath.Join(goldenMessagesDir, name+".json"), encoded, *update)
+
 		decoded := reflect.New(v.Type())
-		if err := json.Unmarshal(want, decoded.Interface()); err != nil ||
+		if err := json.Unmarshal(encoded, decoded.Interface()); err != nil ||
 			!reflect.DeepEqual(decoded.Elem().Interface(), v.Interface()) {
 			t.Errorf("%s: decoded as %+v (%v), want %+v", name, decoded.Elem(), err, v)
 		}
 	}
-}
-
-// isJSONSubset reports whether the JSON value b contains every field and element of a.
-func isJSONSubset(a, b any) bool {
-	switch a := a.(type) {
-	case map[string]any:
-		b, same := b.(map[string]any)
-		for k, v := range a {
-			if !same || !isJSONSubset(v, b[k]) {
-				return false
-			}
-		}
-		return true
-	case []any:
-		b, same := b.([]any)
-		if !same || len(a) != len(b) {
-			return false
-		}
-		for i := range a {
-			if !isJSONSubset(a[i], b[i]) {
-				return false
-			}
-		}
-		return true
-	}
-	return reflect.DeepEqual(a, b)
 }
 
 // An unknown field in every object must not affect decoding of the known fields. Metadata types
@@ -137,10 +114,7 @@ func isJSONSubset(a, b any) bool {
 func TestMessagesTolerateUnknownFields(t *testing.T) {
 	object := regexp.MustCompile(`\{("[A-Z])`) // matches structs only; map keys are numeric or lowercase
 	for name, v := range rpcMessages(t) {
-		b, err := os.ReadFile(filepath.Join("testdata", "messages", name+".json"))
-		if err != nil {
-			t.Fatal(err)
-		}
+		b := encodeFilled(t, reflect.New(v.Type()).Elem())
 		extended := object.ReplaceAll(b, []byte(`{"Tomorrow":{"is":1},$1`))
 		if err := metadata.Unmarshal(extended, v.Addr().Interface()); err != nil {
 			t.Errorf("%s: %v", name, err)
@@ -150,11 +124,7 @@ func TestMessagesTolerateUnknownFields(t *testing.T) {
 		if err != nil {
 			t.Errorf("%s: %v", name, err)
 		}
-		var first, current any
-		if json.Unmarshal(b, &first) != nil || json.Unmarshal(reencoded, &current) != nil ||
-			!isJSONSubset(first, current) {
-			t.Errorf("%s: round trip produced %s from %s", name, reencoded, extended)
-		}
+		goldentest.CheckSuperset(t, reencoded, b)
 		if name == "join-cluster" && !strings.Contains(string(reencoded), "Tomorrow") {
 			t.Errorf("join request lost its unknown field: got %s from %s", reencoded, extended)
 		}

@@ -3,6 +3,8 @@ package nodehealth
 import (
 	"reflect"
 	"testing"
+
+	"github.com/troupe-mq/troupe/storage/storagetest/goldentest"
 )
 
 func TestReportEncoding(t *testing.T) {
@@ -13,7 +15,7 @@ func TestReportEncoding(t *testing.T) {
 		links: []link{{node: 7, bulkReceived: 9, rank: rank{reached: 2, reliable: 1, metaLeader: true}}},
 	}
 	if got := want.Encode(); string(got) != golden {
-		t.Errorf("encoded as %x, want %x", got, golden)
+		t.Errorf("encoded as %x, want %x. %s", got, golden, goldentest.Advice)
 	}
 	if got, err := DecodeReport([]byte(golden + "later fields")); err != nil || !reflect.DeepEqual(got, want) {
 		t.Errorf("decoded as %+v (%v), want %+v", got, err, want)

@@ -21,8 +21,8 @@ var layers = map[string][]string{
 
 // sharedTestHelpers may be imported by tests in any layer.
 var sharedTestHelpers = []string{
-	"storage/storagetest/cputime", "storage/storagetest/longtest", "storage/storagetest/polltest",
-	"storage/storagetest/proptest", "storage/storagetest/racetest",
+	"storage/storagetest/cputime", "storage/storagetest/goldentest", "storage/storagetest/longtest",
+	"storage/storagetest/polltest", "storage/storagetest/proptest", "storage/storagetest/racetest",
 }
 
 func TestLayeringOfTopLevelDirectories(t *testing.T) {

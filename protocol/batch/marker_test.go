@@ -1,11 +1,12 @@
 package batch
 
 import (
-	"encoding/hex"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/troupe-mq/troupe/storage/storagetest/goldentest"
 )
 
 // Markers round-trip and match the format that Kafka clients decode.
@@ -68,7 +69,5 @@ func TestGoldenMarker(t *testing.T) {
 	b := Marker{ProducerID: 7, ProducerEpoch: 3, CoordinatorEpoch: 12, Commit: true}.Batch(1234)
 	const want = "000000000000000000000042ffffffff02ede05fd200300000000000000000000004d200000000000004d2" +
 		"00000000000000070003ffffffff00000001" + "2000000008000000010c00000000000c00"
-	if got := hex.EncodeToString(b); got != want {
-		t.Errorf("%s", got)
-	}
+	goldentest.CheckHex(t, b, want)
 }

@@ -2,13 +2,13 @@ package remotelog
 
 import (
 	"bytes"
-	"encoding/hex"
 	"errors"
 	"reflect"
 	"slices"
 	"testing"
 
 	"github.com/troupe-mq/troupe/protocol/batch"
+	"github.com/troupe-mq/troupe/storage/storagetest/goldentest"
 )
 
 func testBatch(offset int64, epoch int32, valueBytes int) batch.Batch {
@@ -112,9 +112,7 @@ func TestGoldenEncodings(t *testing.T) {
 		"142802920116e40fc0f0c8c808020214020e063200000014b8ed91940000000254525347":     segment[ref.Bytes:],
 		"02026b001428920148e40fa01fa4ad80d9b3c9de8c6c00000016f7808cda0000000254524d46": page,
 	} {
-		if hex.EncodeToString(got) != want {
-			t.Errorf("encoding = %x, want %s", got, want)
-		}
+		goldentest.CheckHex(t, got, want)
 	}
 }
 

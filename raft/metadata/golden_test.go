@@ -4,16 +4,20 @@ import (
 	"bytes"
 	"flag"
 	"maps"
-	"os"
 	"path/filepath"
+	"reflect"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/troupe-mq/troupe/protocol/sasl"
 	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/storagetest/goldentest"
 )
 
-var update = flag.Bool("update", false, "rewrite the golden files; use only to add new formats")
+var update = flag.Bool("update", false, "create golden files for new commands and fields")
+
+const goldenDir = "testdata/golden"
 
 // sampleCommands returns a fully populated command of every type.
 func sampleCommands() map[string]Command {
@@ -216,34 +220,23 @@ func sampleCommands() map[string]Command {
 	}
 }
 
-// checkGolden compares b with a golden file and returns the file's contents. A difference breaks
-// log or snapshot compatibility between versions.
+// checkGolden compares b with the revisions of a golden file, and returns b.
 func checkGolden(t *testing.T, name string, b []byte) []byte {
 	t.Helper()
-	path := filepath.Join("testdata", "golden", name)
-	if *update {
-		if err := os.WriteFile(path, b, 0o644); err != nil {
-			t.Fatal(err)
-		}
-	}
-
-	want, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if !bytes.Equal(b, want) {
-		t.Errorf("%s: got\n%s\nwant\n%s", name, b, want)
-	}
-	return want
+	goldentest.CheckJSON(t, filepath.Join(goldenDir, name), b, *update)
+	return b
 }
 
 // Command encodings match the golden files and round-trip.
 func TestGoldenCommands(t *testing.T) {
-	kinds := map[operation]bool{}
+	goldentest.CheckAllUsed(t, goldenDir, func(name string) bool {
+		_, isCommand := sampleCommands()[name]
+		return isCommand || strings.HasPrefix(name, "snapshot")
+	})
+
 	for _, name := range slices.Sorted(maps.Keys(sampleCommands())) {
 		c := sampleCommands()[name]
 		data := mustEncode(t, c)
-		kinds[c.operation()] = true
 
 		decoded, err := Decode(checkGolden(t, name, data))
 		if err != nil {
@@ -258,6 +251,20 @@ func TestGoldenCommands(t *testing.T) {
 			t.Errorf("%s: encode again: %v", name, err)
 		} else if !bytes.Equal(again, data) {
 			t.Errorf("%s: round trip produced %s, want %s", name, again, data)
+		}
+	}
+}
+
+// A command type without a sample would have no golden file.
+func TestGoldenCommandsCoverEveryType(t *testing.T) {
+	sampled := map[reflect.Type]bool{}
+	for _, c := range sampleCommands() {
+		sampled[reflect.TypeOf(c.operation())] = true
+	}
+
+	for _, field := range reflect.VisibleFields(reflect.TypeFor[Command]()) {
+		if field.Type.Kind() == reflect.Pointer && !sampled[field.Type] {
+			t.Errorf("sampleCommands has no %s: add one, and run TestGoldenCommands with -update", field.Name)
 		}
 	}
 }

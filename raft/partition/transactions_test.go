@@ -9,6 +9,7 @@ import (
 
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/protocol/batch"
+	"github.com/troupe-mq/troupe/storage/storagetest/goldentest"
 )
 
 // txnBatch returns a transactional batch.
@@ -462,9 +463,7 @@ func TestGoldenSnapshots(t *testing.T) {
 	s := newPopulatedReplica(t)
 	golden := func(want string) {
 		t.Helper()
-		if got := hex.EncodeToString(s.p.Snapshot()); got != want {
-			t.Errorf("got snapshot %s, want %s", got, want)
-		}
+		goldentest.CheckHex(t, s.p.Snapshot(), want)
 
 		b, _ := hex.DecodeString(want)
 		p := New(Limits{})

@@ -11,6 +11,7 @@ import (
 
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/badger/internal/extent"
+	"github.com/troupe-mq/troupe/storage/storagetest/goldentest"
 )
 
 // A change to the golden file requires a new storeFormat.
@@ -28,7 +29,7 @@ func TestPackFormat(t *testing.T) {
 		t.Fatal(err)
 	}
 	if got != strings.TrimSpace(string(want)) {
-		t.Errorf("the encoded header and location are\n%s\nwant\n%s", got, want)
+		t.Errorf("the encoded header and location are\n%s\nwant\n%s\n%s", got, want, goldentest.Advice)
 	}
 
 	table, err := p.decodeHeader(header)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/badger"
+	"github.com/troupe-mq/troupe/storage/storagetest/goldentest"
 )
 
 func sampleBatch() writeBatch {
@@ -65,9 +66,7 @@ func TestGoldenBytes(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got := hex.EncodeToString(b); got != golden {
-		t.Errorf("encoded batch:\n%s, want\n%s", got, golden)
-	}
+	goldentest.CheckHex(t, b, golden)
 
 	stored, _ := hex.DecodeString(golden)
 	got, err := decodeBatch(stored)

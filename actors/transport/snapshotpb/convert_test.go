@@ -12,6 +12,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-mq/troupe/raft"
+	"github.com/troupe-mq/troupe/storage/storagetest/goldentest"
 )
 
 var _, _ actor.IgnoreDeadLetterLogging = (*Offer)(nil), (*Chunk)(nil)
@@ -53,7 +54,7 @@ func TestGoldenEncodings(t *testing.T) {
 				t.Fatal(err)
 			}
 			if got, err := proto.Marshal(c.message); err != nil || !bytes.Equal(got, golden) {
-				t.Errorf("Marshal() = %x, %v; want %x", got, err, golden)
+				t.Errorf("Marshal() = %x, %v; want %x. %s", got, err, golden, goldentest.Advice)
 			}
 			decoded := c.message.ProtoReflect().New().Interface()
 			if err := proto.Unmarshal(golden, decoded); err != nil || !proto.Equal(decoded, c.message) {

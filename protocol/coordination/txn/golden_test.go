@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/troupe-mq/troupe/protocol/coordination"
+	"github.com/troupe-mq/troupe/storage/storagetest/goldentest"
 )
 
 // The record encoding must be stable because other versions and Kafka's tools read it.
@@ -83,10 +84,10 @@ func TestRecordEncodingGolden(t *testing.T) {
 	} {
 		r := test.metadata.encodeRecord("a")
 		if got := hex.EncodeToString(r.Key); got != key {
-			t.Errorf("%s: got key %s, want %s", name, got, key)
+			t.Errorf("%s: got key %s, want %s. %s", name, got, key, goldentest.Advice)
 		}
 		if got := hex.EncodeToString(r.Value); got != test.value || (r.Value == nil) != (test.metadata == nil) {
-			t.Errorf("%s: got value %s, want %s", name, got, test.value)
+			t.Errorf("%s: got value %s, want %s. %s", name, got, test.value, goldentest.Advice)
 		}
 	}
 }

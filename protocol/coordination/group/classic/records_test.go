@@ -1,12 +1,12 @@
 package classic
 
 import (
-	"encoding/hex"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/troupe-mq/troupe/protocol/coordination/group/offsets"
+	"github.com/troupe-mq/troupe/storage/storagetest/goldentest"
 )
 
 // The record encoding must be stable because other versions and Kafka's tools read it.
@@ -25,10 +25,6 @@ func TestGroupRecordEncodingGolden(t *testing.T) {
 	key, value :=
 		"0002000167", "00030008636f6e73756d6572"+"00000003"+"000572616e6765"+"00016d"+"0000000000000009"+"00000001"+
 			"00016d"+"000169"+"000163"+"00022f68"+"00000014"+"0000000a"+"00000006746f70696373"+"00000003616c6c"
-	if got := hex.EncodeToString(r.Key); got != key {
-		t.Errorf("got key %s, want %s", got, key)
-	}
-	if got := hex.EncodeToString(r.Value); got != value {
-		t.Errorf("got value %s, want %s", got, value)
-	}
+	goldentest.CheckHex(t, r.Key, key)
+	goldentest.CheckHex(t, r.Value, value)
 }

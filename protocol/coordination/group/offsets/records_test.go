@@ -1,12 +1,12 @@
 package offsets
 
 import (
-	"encoding/hex"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/troupe-mq/troupe/protocol/coordination"
+	"github.com/troupe-mq/troupe/storage/storagetest/goldentest"
 )
 
 // The record encoding must be stable because other versions and Kafka's tools read it.
@@ -37,12 +37,10 @@ func TestOffsetRecordEncodingGolden(t *testing.T) {
 				"1001000000000000000000000000000000" + "f2e401" + "08" + "0000000000000009",
 		},
 	} {
-		if got := hex.EncodeToString(test.record.Key); got != test.key {
-			t.Errorf("%s: got key %s, want %s", name, got, test.key)
-		}
-		if got := hex.EncodeToString(test.record.Value); got != test.value {
-			t.Errorf("%s: got value %s, want %s", name, got, test.value)
-		}
+		t.Run(name, func(t *testing.T) {
+			goldentest.CheckHex(t, test.record.Key, test.key)
+			goldentest.CheckHex(t, test.record.Value, test.value)
+		})
 	}
 }
 
