@@ -8,12 +8,9 @@ import (
 	"slices"
 	"strings"
 
-	"go.yaml.in/yaml/v3"
-
 	"github.com/troupe-mq/troupe/cmd/troupe/internal/configprovider"
 	"github.com/troupe-mq/troupe/cmd/troupe/internal/localnode"
 	"github.com/troupe-mq/troupe/cmd/troupe/internal/suggest"
-	"github.com/troupe-mq/troupe/cmd/troupe/internal/yamldoc"
 	"github.com/troupe-mq/troupe/protocol/configdef"
 )
 
@@ -188,64 +185,6 @@ func (r *resolver) explicitValue(name string) string {
 func (r *resolver) setFromFile(name, value, path string) {
 	if r.sources[name] == "" {
 		r.set(name, value, path)
-	}
-}
-
-func (r *resolver) loadYAML(path string) {
-	text, err := os.ReadFile(path)
-	if err != nil {
-		r.addErrorf("config file: %w", err)
-		return
-	}
-
-	var doc map[string]yamlValue
-	if err := yamldoc.Unmarshal(text, &doc); err != nil {
-		r.addErrorf("%s: %w", path, err)
-		return
-	}
-
-	flat := map[string]string{}
-	flatten("", doc, func(name, value string) {
-		// YAML allows a dotted and a nested key for the same setting.
-		if _, isRepeated := flat[name]; isRepeated {
-			r.addErrorf("%s: %s is set more than once: remove all but one of its keys", path, name)
-		}
-		flat[name] = value
-	})
-	for _, name := range sortedKeys(flat) {
-		r.setFromFile(name, flat[name], path)
-	}
-}
-
-// yamlValue is a map, a list or a scalar. A scalar retains its text, because YAML's types would
-// change a password such as 007 into 7. The zero value is null.
-type yamlValue struct {
-	fields map[string]yamlValue // nil unless the value is a map
-	text   string               // a scalar, or the comma-separated items of a list
-}
-
-// UnmarshalYAML implements yaml.Unmarshaler.
-func (v *yamlValue) UnmarshalYAML(node *yaml.Node) error {
-	switch node.Kind {
-	case yaml.MappingNode:
-		return node.Decode(&v.fields)
-	case yaml.SequenceNode:
-		var items []string
-		err := node.Decode(&items)
-		v.text = strings.Join(items, ",")
-		return err
-	}
-	return node.Decode(&v.text)
-}
-
-// flatten calls emit for each setting in fields, with the dotted path of its keys.
-func flatten(prefix string, fields map[string]yamlValue, emit func(name, value string)) {
-	for key, v := range fields {
-		if v.fields != nil {
-			flatten(prefix+key+".", v.fields, emit)
-		} else {
-			emit(prefix+key, v.text)
-		}
 	}
 }
 
