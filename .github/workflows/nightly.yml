@@ -56,6 +56,7 @@ jobs:
     steps:
       - uses: actions/checkout@v6
         with:
+          fetch-depth: 0 # the history contains the previous release
           persist-credentials: false
       - name: Make root the owner of the checkout, as Git requires
         run: chown -R root:root .

@@ -31,6 +31,27 @@ var buildNext = sync.OnceValues(func() (string, error) {
 	return build("troupe-next", "-tags", "troupe_next")
 })
 
+// PreviousRelease returns the source directory and the binary of the commit in
+// .ci/previous-release. It builds them from the Git history on first use, so short tests must not
+// call it.
+func PreviousRelease() (source, binary string, err error) {
+	root, err := Root()
+	if err != nil {
+		return "", "", err
+	}
+
+	var progress strings.Builder
+	cmd := exec.Command(filepath.Join(root, ".ci", "build-previous"))
+	cmd.Stderr = &progress
+	out, err := cmd.Output()
+	if err != nil {
+		return "", "", fmt.Errorf("build the previous release: %w\n%s", err, &progress)
+	}
+
+	source = strings.TrimSpace(string(out))
+	return source, filepath.Join(source, "bin", "troupe"), nil
+}
+
 // build builds the server. It inherits the build settings of the test, so that it reuses the
 // compiled packages. The Taskfile disables cgo, as in a release.
 func build(name string, flags ...string) (string, error) {
