@@ -16,11 +16,14 @@ type Config struct {
 	// Standby adds continuous backup and a mirror on a second cluster of ordinary processes. It
 	// supports neither persistent faults nor Run.Operate.
 	Standby bool
+	// MixedBuilds forms the cluster and the standby with the previous release. Episodes then run
+	// it together with the current build.
+	MixedBuilds bool
 	// local runs the nodes as ordinary processes, which does not require root. It supports only the
 	// kill and pause faults.
 	local bool
 	racks bool // each initial node is in a rack named after its ID
-	// args are additional server flags of nodes on hosts.
+	// args are additional server flags of the initial nodes.
 	args []string
 	// tolerateStalls applies cluster.TolerateStalls, which also extends the recovery timeouts.
 	tolerateStalls bool

@@ -12,6 +12,9 @@
 // Each episode then ends with a promotion and with restores of points from during and after the
 // faults, which are checked against the same history.
 //
+// With Config.MixedBuilds, some nodes run the previous release. The builds take turns at leading
+// the metadata, and a node that a fault has stopped restarts with the other build.
+//
 // A seed reproduces the fault schedule, but not the execution within the processes. Use e2e/sim for
 // deterministic runs.
 package chaos

@@ -47,6 +47,7 @@ func (r *Run) releaseNode(n int) {
 	r.t.Helper()
 	r.downCount[n]--
 	if r.downCount[n] == 0 {
+		r.switchBuild(r.Cluster, r.node(n))
 		r.node(n).Start()
 	}
 }

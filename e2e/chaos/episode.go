@@ -51,6 +51,7 @@ func (r *Run) Episode(ctx context.Context, rounds []Round) bool {
 	r.rec = history.NewRecorder()
 	l := r.startWorkload(fmt.Sprint(r.episodes))
 	r.waitForProgress(l) // establish load before the first fault
+	r.mixBuilds()
 	if r.standby != nil {
 		r.startCopies()
 	}

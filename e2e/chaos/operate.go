@@ -37,6 +37,7 @@ func (r *Run) Operate(ctx context.Context, ops []opsplan.Operation) bool {
 		r.rec = history.NewRecorder()
 		l := r.startWorkload(fmt.Sprint("operated.", r.episodes))
 		r.waitForProgress(l)
+		r.mixBuilds()
 
 		for _, op := range list {
 			if ctx.Err() != nil {
@@ -80,10 +81,12 @@ func (r *Run) performOperation(op opsplan.Operation, l *workload) {
 	case "kill":
 		r.node(op.Node).Kill()
 		time.Sleep(op.Duration) //nolint:forbidigo // duration of the fault
+		r.switchBuild(r.Cluster, r.node(op.Node))
 		r.node(op.Node).Restart()
 	case "restart":
 		r.waitUntilSafeToStop(op.Node)
 		r.node(op.Node).Stop()
+		r.switchBuild(r.Cluster, r.node(op.Node))
 		r.node(op.Node).Restart()
 	case "partition":
 		r.withFault(Fault{Kind: "split", Nodes: []int{op.Node}}, func() {

@@ -23,6 +23,7 @@ type Run struct {
 	lab      *hosts.Lab        // nil in a local run
 	rec      *history.Recorder // history of the current episode
 	episodes int
+	builds   *builds // nil without Config.MixedBuilds
 
 	links         map[*Fault]map[hosts.Path]hosts.Link // effects of active network faults
 	downCount     map[int]int                          // by node: active faults that stopped it
@@ -60,6 +61,11 @@ func Start(t testing.TB, cfg Config) *Run {
 	if cfg.tolerateStalls {
 		options = append(options, cluster.TolerateStalls())
 	}
+	if cfg.MixedBuilds {
+		// As in a real upgrade, the cluster must have the feature level of the previous release.
+		r.builds = r.loadBuilds()
+		options = append(options, cluster.WithBinary(r.builds.previous.binary))
+	}
 	if cfg.Standby {
 		options = append(options, r.startStandby(cfg.Dir, options...)...)
 	}
@@ -68,7 +74,12 @@ func Start(t testing.TB, cfg Config) *Run {
 	}
 
 	if cfg.local {
-		r.Cluster = cluster.Start(t, cfg.Nodes, options...)
+		r.Cluster = cluster.New(t, cfg.Nodes, options...)
+		for _, n := range r.Cluster.Nodes {
+			n.Args(cfg.args...)
+			n.Start()
+		}
+		r.Cluster.WaitReady()
 		return r
 	}
 

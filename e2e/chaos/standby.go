@@ -53,6 +53,7 @@ func (r *Run) applyStandbyKill(f *Fault, w faultPhase) {
 		if n := r.standby.Node(int32(id)); w == phaseBegin {
 			n.Kill()
 		} else {
+			r.switchBuild(r.standby, n)
 			n.Start()
 		}
 	}

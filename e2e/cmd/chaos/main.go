@@ -32,6 +32,10 @@ The cluster also backs up continuously, and is mirrored by a standby whose nodes
 episode ends with a promotion, and with restores of points from during and after the faults. Their
 records, transactions and offsets must match the client history.
 
+With --mixed-builds, the previous release (.ci/previous-release) forms both clusters, and each
+episode runs it together with the current build. They take turns at leading the metadata. A stopped
+node restarts with the other build, unless it is the last node of its own.
+
 With --liveness, hold one fault at a time. Writes must resume within the given time, and /readyz,
 the ISR and the cluster status must reflect the fault.
 
@@ -68,6 +72,7 @@ func command() *cobra.Command {
 			"  task chaos -- --faults split,pause --max-faults 2 --duration 10m\n" +
 			"  task chaos -- --power-losses 100 --fs xfs\n" +
 			"  task chaos -- --operations 100 --seed 7\n" +
+			"  task chaos -- --mixed-builds --duration 30m\n" +
 			"  task chaos -- --seed 7 --plan   # print the schedule",
 		Args:          cobra.NoArgs,
 		SilenceUsage:  true,
@@ -91,6 +96,7 @@ func command() *cobra.Command {
 	f.IntVar(&o.Operations, "operations", 0, "run this many cluster operations instead of fault rounds")
 	f.DurationVar(&o.Liveness, "liveness", 0, "hold each fault, and require writes to resume within this time")
 	f.BoolVar(&o.Standby, "standby", true, "test backup and mirroring, except with --liveness and --operations")
+	f.BoolVar(&o.MixedBuilds, "mixed-builds", false, "run the previous release on some nodes")
 	f.BoolVar(&o.Plan, "plan", false, "print the schedule of the first episodes and exit")
 	f.IntVar(&o.Nodes, "nodes", 3, "number of nodes")
 	f.StringVar(&o.FS, "fs", "ext4", "file system of the nodes' disks: ext4 or xfs")

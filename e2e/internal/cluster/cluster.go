@@ -27,6 +27,7 @@ type Cluster struct {
 	settings map[string]string
 	peers    []*Node // initial members
 	dataDirs []string
+	binary   string // see WithBinary
 	verify   bool
 	tls      bool                   // nodes also have a TLS listener
 	machine  func(id int32) Machine // nil runs all nodes on the local host
@@ -48,6 +49,9 @@ func Set(name, value string) Option { return func(c *Cluster) { c.settings[name]
 
 // WithFlavor overrides the broker implementation selected by the environment.
 func WithFlavor(f Flavor) Option { return func(c *Cluster) { c.flavor = f } }
+
+// WithBinary sets the binary that each node runs until Node.UseBinary replaces it.
+func WithBinary(path string) Option { return func(c *Cluster) { c.binary = path } }
 
 // WithTLSListener adds a client listener at Node.TLSAddr. keyStore is a PEM file with a key and its
 // certificate.
@@ -148,6 +152,7 @@ func (c *Cluster) Add() *Node {
 		c:     c,
 		peers: c.peers,
 	}
+	n.UseBinary(c.binary)
 
 	if c.machine != nil {
 		n.machine = c.machine(id)
@@ -201,6 +206,16 @@ func (c *Cluster) Node(id int32) *Node {
 func (c *Cluster) Running() (nodes []*Node) {
 	for _, n := range c.Nodes {
 		if n.Running() {
+			nodes = append(nodes, n)
+		}
+	}
+	return nodes
+}
+
+// Members returns the nodes that have not exited permanently, including stopped nodes.
+func (c *Cluster) Members() (nodes []*Node) {
+	for _, n := range c.Nodes {
+		if !n.decommissioned {
 			nodes = append(nodes, n)
 		}
 	}

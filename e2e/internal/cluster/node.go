@@ -56,6 +56,9 @@ type process struct {
 // UseBinary sets the binary for subsequent starts.
 func (n *Node) UseBinary(path string) { n.binary = path }
 
+// Binary returns the path that UseBinary or WithBinary has set, or "" if the node runs the default.
+func (n *Node) Binary() string { return n.binary }
+
 // AddCleanup registers f to release a resource after all nodes have stopped.
 func (n *Node) AddCleanup(f func()) { n.c.cleanups = append(n.c.cleanups, f) }
 
