@@ -13,6 +13,7 @@ tasks:
   test:full:sequential:
     internal: true
     cmds:
+      - task: test:compat
       - task: lint
       - task: site
       - task: e2e:examples
@@ -23,6 +24,10 @@ tasks:
     preconditions:
       - sh: '[ "$(uname -s)" = Linux ] && [ "$(id -u)" = 0 ]'
         msg: The disk and network fault tests require root on Linux. "./task test" runs without root.
+
+  test:compat:
+    summary: Compare golden files, entry kinds and public names with the previous release (requires git history)
+    cmds: ['go run ./e2e/cmd/compatcheck']
 
   test:race:short:
     summary: Run 20 in-process clusters and the tests of the write path with the race detector

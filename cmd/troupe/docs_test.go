@@ -9,6 +9,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"github.com/troupe-mq/troupe/cmd/troupe/internal/config"
 )
 
 var update = flag.Bool("update", false, "update cli.md and openapi.yaml in docs/reference")
@@ -118,12 +120,23 @@ const clientConventions = "- **Exit codes**: 0 for success, 1 for failure (inclu
 	"bash|zsh|fish --help`. `troupe man DIR` generates man pages, and `troupe commands` " +
 	"prints this reference as JSON.\n"
 
+// writeServerSection documents the server command without its flag for every node setting.
+func writeServerSection(b *strings.Builder, c *cobra.Command) {
+	own := pflag.NewFlagSet("", pflag.ContinueOnError)
+	c.LocalFlags().VisitAll(func(f *pflag.Flag) {
+		if _, isSetting := config.Find(f.Name); !isSetting && f.Name != "help" {
+			own.AddFlag(f)
+		}
+	})
+	fmt.Fprintf(b, "\n### `%s`\n%s. Each setting in [configuration.md](configuration.md) is also a flag.\n```\n%s```\n",
+		c.CommandPath(), c.Short, own.FlagUsages())
+}
+
 // writeCommandSection documents one command. The shared client flags are listed only under acl, the
 // first client command.
 func writeCommandSection(b *strings.Builder, c *cobra.Command) {
-	if c.Flags().Lookup("check-config") != nil { // This command has a flag for every node setting.
-		fmt.Fprintf(b, "\n### `%s`\n%s. Its flags are the settings in [configuration.md](configuration.md).\n",
-			c.CommandPath(), c.Short)
+	if c.Flags().Lookup("check-config") != nil {
+		writeServerSection(b, c)
 		return
 	}
 	fmt.Fprintf(b, "\n%s `%s`\n%s.\n",
