@@ -19,6 +19,7 @@ func newACL(name, principal string) ACL {
 }
 
 func TestACLs(t *testing.T) {
+	limitToInitialLevel(t)
 	h := newFixture(t, 1)
 	a, b, c := newACL("a", "User:x"), newACL("b", "User:y"), newACL("c", "User:x")
 

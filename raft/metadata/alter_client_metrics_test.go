@@ -9,6 +9,7 @@ import (
 )
 
 func TestAlterClientMetrics(t *testing.T) {
+	limitToInitialLevel(t)
 	h := newFixture(t, 1)
 	value := func(s string) *string { return &s }
 	alter := func(name string, set map[string]*string) Command {

@@ -6,6 +6,7 @@ import (
 )
 
 func TestAlterGroupConfigs(t *testing.T) {
+	limitToInitialLevel(t)
 	h := newFixture(t, 1)
 	value := func(s string) *string { return &s }
 	const session, heartbeat = "consumer.session.timeout.ms", "consumer.heartbeat.interval.ms"

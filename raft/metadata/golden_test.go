@@ -227,6 +227,15 @@ func checkGolden(t *testing.T, name string, b []byte) []byte {
 	return b
 }
 
+// limitToInitialLevel makes this build support only level 1 until the test ends. A snapshot contains
+// the supported levels, so a new level would otherwise change every golden snapshot. The test must
+// not be parallel.
+func limitToInitialLevel(t *testing.T) {
+	supported := Features
+	Features = baseFeatures
+	t.Cleanup(func() { Features = supported })
+}
+
 // Command encodings match the golden files and round-trip.
 func TestGoldenCommands(t *testing.T) {
 	goldentest.CheckAllUsed(t, goldenDir, func(name string) bool {
@@ -270,6 +279,7 @@ func TestGoldenCommandsCoverEveryType(t *testing.T) {
 }
 
 func TestGoldenSnapshot(t *testing.T) {
+	limitToInitialLevel(t)
 	b := checkGolden(t, "snapshot", newPopulatedFixture(t).m.Snapshot())
 
 	if got := mustRestore(t, b).Snapshot(); !bytes.Equal(got, b) {

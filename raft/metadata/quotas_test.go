@@ -13,6 +13,7 @@ func alterQuotaCommand(user string, set map[string]*float64) Command {
 }
 
 func TestClientQuotas(t *testing.T) {
+	limitToInitialLevel(t)
 	h := newFixture(t, 1)
 	rate := 1024.5
 	h.mustApply(alterQuotaCommand("a", map[string]*float64{"producer_byte_rate": &rate, "consumer_byte_rate": &rate}))
