@@ -16,9 +16,9 @@ import (
 var pingRPC = rpc.Method[rpc.Empty, rpc.Empty]{Name: "ping"}
 
 const (
-	// maxConfirmationWait limits the delay that a silent or distant node causes. It exceeds the time
-	// between a client's and a peer's detection of a closed connection.
-	maxConfirmationWait = 100 * time.Millisecond
+	// maxConfirmationWait limits the delay that a silent or distant node causes. It covers the time
+	// between a client's and a peer's detection of a closed connection, which is about 10 ms.
+	maxConfirmationWait = 20 * time.Millisecond
 	pingTimeout         = time.Second
 )
 

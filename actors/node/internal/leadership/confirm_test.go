@@ -52,6 +52,7 @@ func TestConfirmAliveWaitsForResponseOrFailure(t *testing.T) {
 		want       time.Duration
 	}{
 		{name: "running node", roundTrip: 2 * time.Millisecond, want: 2 * time.Millisecond},
+		{name: "distant node", roundTrip: 70 * time.Millisecond, want: 20 * time.Millisecond},
 		{name: "silent node", roundTrip: time.Hour, want: maxConfirmationWait},
 		{
 			name:       "crashed node",
@@ -87,7 +88,7 @@ func TestConfirmAliveWaitsForResponseOrFailure(t *testing.T) {
 // The ping in flight proves nothing to a later caller, because its node may have crashed since.
 func TestConfirmAliveSharesNextPing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		const roundTrip = 10 * time.Millisecond
+		const roundTrip = 5 * time.Millisecond
 		link := &pingTransport{roundTrip: roundTrip}
 		mgr := newPingingManager(t, link)
 		confirm := func() { mgr.ConfirmAlive([]metadata.NodeID{2}) }
