@@ -113,7 +113,7 @@ func (a *Actor) requestBacklogPermit(b raft.Backlog) {
 	if a.mustHoldBacklog(b.To) {
 		return
 	}
-	permit := a.links.Window(a.nodeOf(b.To)).RequestPermit(urgent, func(p *transport.Permit) {
+	permit := a.links.Window(a.nodeOf(b.To)).RequestPermit(a.ref.RaftGroup, urgent, func(p *transport.Permit) {
 		a.ref.send(&sendPermitGranted{permit: p})
 	})
 	a.backlogPermits = append(a.backlogPermits, backlogPermit{to: b.To, permit: permit, urgent: urgent})

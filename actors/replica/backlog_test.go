@@ -9,6 +9,9 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
+// otherRaftGroup fills the links, and has no replica in these tests.
+const otherRaftGroup storage.RaftGroupID = 1000
+
 // testLinks has one window per node.
 type testLinks map[metadata.NodeID]*transport.Window
 
@@ -27,7 +30,7 @@ func newPausedGroup(t *testing.T) *pausedGroup {
 	t.Helper()
 
 	g := newGroupWithLinks(t)
-	g.window.Charge(&transport.BulkMessage{Bytes: 2 << 20})
+	g.window.Charge(&transport.BulkMessage{RaftGroup: otherRaftGroup, Bytes: 2 << 20})
 
 	g.produceRecord()
 	g.advanceHeartbeat()
@@ -189,7 +192,7 @@ func TestBacklogPermitIsReleased(t *testing.T) {
 
 func countGrantablePermits(w *transport.Window) (granted int) {
 	for range 100 {
-		w.RequestPermit(false, func(*transport.Permit) { granted++ })
+		w.RequestPermit(0, false, func(*transport.Permit) { granted++ })
 	}
 	return granted
 }

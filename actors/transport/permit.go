@@ -1,6 +1,10 @@
 package transport
 
-import "container/list"
+import (
+	"container/list"
+
+	"github.com/troupe-mq/troupe/storage"
+)
 
 const (
 	// maxBacklogQueueBytes limits the backlog data that waits for the socket. It keeps a fast link
@@ -21,10 +25,15 @@ const (
 // drains, and a sender with more data requests the next one, which shares the link among the Raft
 // groups (ADR 37).
 //
+// A Raft group's messages stay in order, so its backlog cannot leave before its queued new entries.
+// Those can fill the window, and the backlog would occupy the short queue of all permits meanwhile.
+// A permit is therefore parked until its group has no new entries in the queue.
+//
 // Its methods are safe for concurrent use.
 type Permit struct {
-	window  *Window
-	granted func(*Permit)
+	window    *Window
+	raftGroup storage.RaftGroupID
+	granted   func(*Permit)
 
 	// The window's mutex guards the remaining fields.
 	state   permitState
@@ -36,50 +45,21 @@ type permitState uint8
 
 const (
 	permitWaiting permitState = iota
+	permitParked
 	permitGranted
 	permitReleased
 )
 
-// permitQueue holds a Window's permits.
-type permitQueue struct {
-	urgent, ordinary list.List // of waiting *Permit, oldest first
-	urgentStreak     int       // urgent permits granted since the last ordinary one
-	outstanding      int       // granted and not yet released
-	queuedBytes      int64     // of backlog messages that wait for the socket
-}
-
-func (q *permitQueue) listFor(p *Permit) *list.List {
-	if p.urgent {
-		return &q.urgent
-	}
-	return &q.ordinary
-}
-
-// next removes and returns the permit to grant next, or nil if none waits.
-func (q *permitQueue) next() *Permit {
-	isOrdinaryDue := q.urgent.Len() == 0 || q.urgentStreak >= urgentPermitsPerRound
-	switch {
-	case isOrdinaryDue && q.ordinary.Len() > 0:
-		q.urgentStreak = 0
-		return removeOldest(&q.ordinary)
-	case q.urgent.Len() > 0:
-		q.urgentStreak++
-		return removeOldest(&q.urgent)
-	}
-	return nil
-}
-
-func removeOldest(permits *list.List) *Permit { return permits.Remove(permits.Front()).(*Permit) }
-
-// RequestPermit queues a request to send part of a backlog. urgent marks data without which a
-// Raft group cannot accept writes. granted is called at most once, possibly before RequestPermit
-// returns, and must not block. The caller must release the permit, whether or not it was granted.
-func (w *Window) RequestPermit(urgent bool, granted func(*Permit)) *Permit {
-	p := &Permit{window: w, granted: granted, urgent: urgent}
+// RequestPermit queues a request to send part of a Raft group's backlog. raftGroup is 0 for chunks,
+// which follow an offer and therefore no new entries. urgent marks data without which a Raft group
+// cannot accept writes. granted is called at most once, possibly before RequestPermit returns, and
+// must not block. The caller must release the permit, whether or not it was granted.
+func (w *Window) RequestPermit(raftGroup storage.RaftGroupID, urgent bool, granted func(*Permit)) *Permit {
+	p := &Permit{window: w, raftGroup: raftGroup, granted: granted, urgent: urgent}
 
 	w.mu.Lock()
 	defer w.unlockAndGrant()
-	p.element = w.permits.listFor(p).PushBack(p)
+	w.permits.push(p)
 	return p
 }
 
@@ -91,9 +71,9 @@ func (p *Permit) Expedite() {
 
 	if p.state == permitWaiting && !p.urgent {
 		w.permits.ordinary.Remove(p.element)
-		p.urgent = true
 		p.element = w.permits.urgent.PushBack(p)
 	}
+	p.urgent = true
 }
 
 // Bytes returns the amount of data that the holder of a granted permit may send now.
@@ -117,6 +97,8 @@ func (p *Permit) Release() {
 	switch p.state {
 	case permitWaiting:
 		w.permits.listFor(p).Remove(p.element)
+	case permitParked:
+		w.permits.removeParked(p)
 	case permitGranted:
 		w.permits.outstanding--
 	}
@@ -148,6 +130,12 @@ func (w *Window) unlockAndGrant() {
 	var buf [concurrentPermits]*Permit
 	granted := buf[:0]
 	for w.canGrantLocked() {
+		// The queue of a closed window never drains.
+		if !w.closed {
+			w.permits.parkBlocked(&w.permits.urgent)
+			w.permits.parkBlocked(&w.permits.ordinary)
+		}
+
 		p := w.permits.next()
 		if p == nil {
 			break

@@ -4,6 +4,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/troupe-mq/troupe/storage"
 )
 
 // permitRecorder requests permits of a window, and records their grants in order.
@@ -23,7 +25,11 @@ func newBlockedRecorder() *permitRecorder {
 func (r *permitRecorder) resume() { r.window.ApplyCredit(Credit{}) }
 
 func (r *permitRecorder) request(name string, urgent bool) *Permit {
-	return r.window.RequestPermit(urgent, func(p *Permit) {
+	return r.requestFor(0, name, urgent)
+}
+
+func (r *permitRecorder) requestFor(raftGroup storage.RaftGroupID, name string, urgent bool) *Permit {
+	return r.window.RequestPermit(raftGroup, urgent, func(p *Permit) {
 		r.names = append(r.names, name)
 		r.granted = append(r.granted, p)
 	})
@@ -97,11 +103,93 @@ func TestPermitsWaitForQueueToDrain(t *testing.T) {
 	}
 }
 
+// queueNewEntries queues an append that needs no permit.
+func queueNewEntries(queue *BulkQueue, raftGroup storage.RaftGroupID) {
+	m := BulkMessage{RaftGroup: raftGroup, Bytes: 8 << 10}
+	queue.Window.Charge(&m)
+	queue.Push(m)
+}
+
+// The backlogs of the busy groups could not leave the queue before the whole window has drained.
+func TestPermitIsNotDelayedByGroupsWithQueuedEntries(t *testing.T) {
+	const busyGroups = 3 * concurrentPermits
+	r := &permitRecorder{window: NewWindow(16 << 20)}
+	queue := &BulkQueue{Window: r.window}
+	for i := 0; r.window.HasRoom(8<<10, false); i++ {
+		queueNewEntries(queue, storage.RaftGroupID(1+i%busyGroups))
+	}
+	for raftGroup := range storage.RaftGroupID(busyGroups) {
+		r.requestFor(1+raftGroup, "b", true)
+	}
+
+	r.requestFor(busyGroups+1, "Q", true)
+	r.request("c", false)
+
+	if got, want := r.releaseAll(), "Qc"; got != want {
+		t.Errorf("got grants %q while the window is full, want %q", got, want)
+	}
+
+	for queue.Len() > 0 {
+		queue.Pop()
+	}
+	if got, want := r.releaseAll(), "Qc"+strings.Repeat("b", busyGroups); got != want {
+		t.Errorf("got grants %q after the queue has drained, want %q", got, want)
+	}
+}
+
+func TestPermitWaitsForEntriesQueuedAfterItsRequest(t *testing.T) {
+	r := newBlockedRecorder()
+	queue := &BulkQueue{Window: r.window}
+	r.requestFor(1, "a", false)
+	canceled := r.requestFor(1, "b", false)
+	expedited := r.requestFor(1, "C", false)
+	queueNewEntries(queue, 1)
+	queueNewEntries(queue, 1)
+
+	r.resume()
+	canceled.Release()
+	expedited.Expedite()
+	queue.Pop()
+	if got := r.releaseAll(); got != "" {
+		t.Errorf("got grants %q while an append is queued, want none", got)
+	}
+
+	queue.Pop()
+	if got, want := r.releaseAll(), "Ca"; got != want {
+		t.Errorf("got grants %q, want %q", got, want)
+	}
+}
+
+// A lagging follower is sent an empty append after every heartbeat.
+func TestPermitDoesNotWaitForEmptyAppend(t *testing.T) {
+	r := &permitRecorder{window: NewWindow(16 << 20)}
+	r.window.Charge(&BulkMessage{RaftGroup: 1, Bytes: estimateMessageBytes(nil)})
+
+	r.requestFor(1, "p", false)
+
+	if len(r.granted) != 1 {
+		t.Error("the permit still waits")
+	}
+}
+
+func TestParkedPermitIsGrantedWhenPeerIsRemoved(t *testing.T) {
+	r := &permitRecorder{window: NewWindow(16 << 20)}
+	queueNewEntries(&BulkQueue{Window: r.window}, 1)
+	r.requestFor(1, "a", false)
+
+	r.window.Close()
+	r.requestFor(1, "b", false)
+
+	if got, want := r.releaseAll(), "ab"; got != want {
+		t.Errorf("got grants %q, want %q", got, want)
+	}
+}
+
 func TestNewEntriesLeaveRoomForPermits(t *testing.T) {
 	r := &permitRecorder{window: NewWindow(16 << 20)}
 	for _, bytes := range []int{1 << 20, 16 << 10, 1000} {
 		for r.window.HasRoom(bytes, false) {
-			r.window.Charge(&BulkMessage{Bytes: bytes})
+			r.window.Charge(&BulkMessage{RaftGroup: 1, Bytes: bytes})
 		}
 	}
 
@@ -148,7 +236,7 @@ func TestWaitingPermitIsGrantedWhenConnectionEnds(t *testing.T) {
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
 			r := newBlockedRecorder()
-			r.window.Charge(&BulkMessage{Bytes: 100 << 20})
+			r.window.Charge(&BulkMessage{RaftGroup: 1, Bytes: 100 << 20})
 			waiting := r.request("p", false)
 
 			test.end(r.window)

@@ -169,7 +169,7 @@ func TestBusyReceiverPausesPermitsUntilItHasCaughtUp(t *testing.T) {
 	polltest.Until(t, "the chunk is credited", func() bool { return window.InFlightBytes() == 0 })
 
 	granted := make(chan struct{})
-	permit := window.RequestPermit(true, func(*Permit) { close(granted) })
+	permit := window.RequestPermit(0, true, func(*Permit) { close(granted) })
 	defer permit.Release()
 	select {
 	case <-granted:

@@ -100,9 +100,7 @@ func (w *Window) Charge(m *BulkMessage) bool {
 
 	m.session = w.session
 	w.sent += int64(m.Bytes)
-	if m.Backlog {
-		w.permits.queuedBytes += int64(m.Bytes)
-	}
+	w.permits.onQueued(*m)
 	return true
 }
 
@@ -129,9 +127,7 @@ func (w *Window) onDequeued(m BulkMessage) (isCurrent bool) {
 	w.mu.Lock()
 	defer w.unlockAndGrant()
 
-	if m.Backlog {
-		w.permits.queuedBytes -= int64(m.Bytes)
-	}
+	w.permits.onDequeued(m)
 	return m.session == w.session
 }
 
@@ -186,7 +182,9 @@ func (w *Window) Reset() {
 func (w *Window) Close() {
 	w.mu.Lock()
 	defer w.unlockAndGrant()
+
 	w.closed = true
+	w.permits.unparkAll()
 }
 
 // receiveWindow counts the bytes received from one peer and traffic class, to grant credit. It is

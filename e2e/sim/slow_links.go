@@ -46,6 +46,7 @@ var slowLinkEpisodes = []struct {
 	{description: "the link fails during a catch-up and a move", run: (*recovery).interruptTransfers},
 	{description: "a follower's disk is slower than its link", run: (*recovery).catchUpOnSlowDisk},
 	{description: "producers saturate the link", run: (*recovery).saturate},
+	{description: "producers overload a link that quiet partitions need", run: (*recovery).overloadSharedLink},
 }
 
 // runSlowLinks runs the episode of the seed.
@@ -186,6 +187,30 @@ func (r *recovery) saturate() {
 	written := r.writeAll(2<<20, bulk)
 	r.awaitTransfer(bulk, written)
 	r.checkNothingRepeated(written)
+}
+
+// overloadSharedLink fills the window with small appends, so that quiet partitions need permits too.
+func (r *recovery) overloadSharedLink() {
+	const recordBytes = 16 << 10
+	busy := r.createTopic("busy", 24, sourceNode, slowNode)
+	quiet := r.createTopic("quiet", 4, sourceNode, slowNode)
+
+	r.limitLinks(5, 10)
+	quietLatencies := r.startWriter(quiet, 100, 200*time.Millisecond)
+
+	// The producers write at eight times the rate of the link.
+	var written int64
+	for i := 0; written < 3*slowLinksWindow/2 && !r.Stopped; i++ {
+		r.pendingWrites++
+		r.write(busy[i%len(busy)], recordBytes, func() { r.pendingWrites-- })
+		written += recordBytes
+		r.Run(r.Now.Plus(r.linkTime(recordBytes) / 8))
+	}
+	r.awaitTransfer(busy, written)
+	r.checkNothingRepeated(written)
+
+	// A write can wait for a permit and for a round of the fair queue, but not for the whole window.
+	r.checkLatency("the quiet topic", *quietLatencies, r.linkTime(slowLinksWindow/4))
 }
 
 // awaitTransfer waits until slowNode has the partitions, which must take little more than the link

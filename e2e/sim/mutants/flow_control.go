@@ -1,13 +1,13 @@
 package mutants
 
-// flowControlMutants each break one rule of ADR 37. The scenario slow-links has six episodes, and
+// flowControlMutants each break one rule of ADR 37. The scenario slow-links has seven episodes, and
 // KnownSeed selects the episode that checks the rule.
 var flowControlMutants = []Mutant{
 	{
 		Name:        "full-window-reports-unreachable",
 		Description: "a full window makes the leader forget the appends in flight",
 		Scenario:    "slow-links",
-		MaxSeeds:    12,
+		MaxSeeds:    14,
 		KnownSeed:   5,
 		Patches: []Patch{{
 			File: "raft/append_stream.go",
@@ -23,7 +23,7 @@ var flowControlMutants = []Mutant{
 		Name:        "full-window-pauses-all-followers",
 		Description: "one follower's backlog stops the appends to the others",
 		Scenario:    "slow-links",
-		MaxSeeds:    12,
+		MaxSeeds:    14,
 		Patches: []Patch{{
 			File: "raft/append_stream.go",
 			Old:  `func (r *Replica) filterContinuation(s *appendStream, m *raftpb.Message) bool {`,
@@ -52,7 +52,7 @@ var flowControlMutants = []Mutant{
 		Name:        "heartbeat-resends-entries",
 		Description: "a heartbeat response makes the leader send unacknowledged entries again",
 		Scenario:    "slow-links",
-		MaxSeeds:    12,
+		MaxSeeds:    14,
 		Patches: []Patch{{
 			File: "raft/replica.go",
 			Old:  `s.checkDue = true`,
@@ -67,7 +67,7 @@ var flowControlMutants = []Mutant{
 		Name:        "timer-resends-chunks",
 		Description: "a download requests its chunks again after a period of silence",
 		Scenario:    "slow-links",
-		MaxSeeds:    12,
+		MaxSeeds:    14,
 		KnownSeed:   1,
 		Patches: []Patch{{
 			File: "raft/download.go",
@@ -83,7 +83,7 @@ var flowControlMutants = []Mutant{
 		Name:        "download-resends-offer",
 		Description: "a follower reports an offer as missing while it downloads its log",
 		Scenario:    "slow-links",
-		MaxSeeds:    12,
+		MaxSeeds:    14,
 		KnownSeed:   1,
 		Patches: []Patch{{
 			File: "raft/offer.go",
@@ -95,7 +95,7 @@ var flowControlMutants = []Mutant{
 		Name:        "lost-chunks-undetected",
 		Description: "a source does not state its position, so the loss of its last chunks goes unnoticed",
 		Scenario:    "slow-links",
-		MaxSeeds:    24,
+		MaxSeeds:    28,
 		KnownSeed:   3,
 		Patches: []Patch{{
 			File: "raft/source.go",
@@ -107,7 +107,7 @@ var flowControlMutants = []Mutant{
 		Name:        "permits-unbounded",
 		Description: "permits are granted however much data is queued",
 		Scenario:    "slow-links",
-		MaxSeeds:    12,
+		MaxSeeds:    14,
 		Patches: []Patch{{
 			File: "actors/transport/permit.go",
 			Old:  `if w.closed {`,
@@ -118,7 +118,7 @@ var flowControlMutants = []Mutant{
 		Name:        "window-unbounded",
 		Description: "new entries are sent however much data is in flight",
 		Scenario:    "slow-links",
-		MaxSeeds:    12,
+		MaxSeeds:    14,
 		KnownSeed:   5,
 		Patches: []Patch{{
 			File: "actors/transport/window.go",
@@ -130,7 +130,7 @@ var flowControlMutants = []Mutant{
 		Name:        "busy-receiver-ignored",
 		Description: "a sender does not pause for a follower's disk, which then drops appends",
 		Scenario:    "slow-links",
-		MaxSeeds:    12,
+		MaxSeeds:    14,
 		KnownSeed:   4,
 		Patches: []Patch{{
 			File: "actors/transport/window.go",
@@ -142,7 +142,7 @@ var flowControlMutants = []Mutant{
 		Name:        "backlog-read-repeatedly",
 		Description: "etcd/raft reads a backlog that the link cannot take yet",
 		Scenario:    "slow-links",
-		MaxSeeds:    12,
+		MaxSeeds:    14,
 		Patches: []Patch{{
 			File: "raft/log.go",
 			Old:  `if !l.isApplying &&`,
@@ -153,22 +153,34 @@ var flowControlMutants = []Mutant{
 		Name:        "permits-unfair",
 		Description: "the newest request receives the next permit, so one partition monopolizes the link",
 		Scenario:    "slow-links",
-		MaxSeeds:    12,
+		MaxSeeds:    14,
 		Patches: []Patch{{
-			File: "actors/transport/permit.go",
-			Old:  `p.element = w.permits.listFor(p).PushBack(p)`,
+			File: "actors/transport/permit_queue.go",
+			Old:  `p.element = q.listFor(p).PushBack(p)`,
 			New: `
-				p.element = w.permits.listFor(p).PushBack(p)
+				p.element = q.listFor(p).PushBack(p)
 				if mutant.Enabled("permits-unfair") {
-					w.permits.listFor(p).MoveToFront(p.element)
+					q.listFor(p).MoveToFront(p.element)
 				}`,
+		}},
+	},
+	{
+		Name:        "permits-held-behind-new-entries",
+		Description: "backlogs that wait behind a window of new entries use up the permits",
+		Scenario:    "slow-links",
+		MaxSeeds:    14,
+		KnownSeed:   6,
+		Patches: []Patch{{
+			File: "actors/transport/permit_queue.go",
+			Old:  `if q.queuedAppends[p.raftGroup] == 0 {`,
+			New:  `if mutant.Enabled("permits-held-behind-new-entries") || q.queuedAppends[p.raftGroup] == 0 {`,
 		}},
 	},
 	{
 		Name:        "urgency-ignored",
 		Description: "partitions without a quorum recover no sooner than the others",
 		Scenario:    "slow-links",
-		MaxSeeds:    12,
+		MaxSeeds:    14,
 		KnownSeed:   2,
 		Patches: []Patch{{
 			File: "actors/node/internal/replicamgr/links.go",
@@ -180,7 +192,7 @@ var flowControlMutants = []Mutant{
 		Name:        "writes-wait-behind-copy",
 		Description: "the bulk queue is first in, first out",
 		Scenario:    "slow-links",
-		MaxSeeds:    12,
+		MaxSeeds:    14,
 		Patches: []Patch{{
 			File: "actors/transport/scheduler.go",
 			Old:  `func (q *BulkQueue) Push(m BulkMessage) {`,

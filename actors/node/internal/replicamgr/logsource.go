@@ -153,7 +153,7 @@ func (l *logSource) requestPermit(p *chunkPeer) {
 		l.mgr.nodeCtx.After(wait, func() { l.address.Send(&resumeSending{}) })
 	}
 	if !l.throttled {
-		p.permit = l.mgr.nodeCtx.Transport.Window(p.node).RequestPermit(urgent, func(*transport.Permit) {
+		p.permit = l.mgr.nodeCtx.Transport.Window(p.node).RequestPermit(0, urgent, func(*transport.Permit) {
 			l.address.Send(&chunkPermitGranted{peer: p})
 		})
 	}
