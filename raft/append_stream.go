@@ -248,6 +248,7 @@ func (r *Replica) admitEntries(s *appendStream, previous uint64, entries []*raft
 		return false
 	}
 
+	s.assertUnsent(previous, entries)
 	s.admittedBytes = bytes
 	s.sent = positionOf(entries[len(entries)-1])
 	return true
@@ -300,6 +301,7 @@ func (r *Replica) advanceStreams(fx *Effects) {
 		s.admittedBytes = 0
 		s.grantedBytes = 0
 	}
+	r.assertStreams()
 }
 
 func (r *Replica) advanceStream(s *appendStream, fx *Effects) {
@@ -363,6 +365,7 @@ func (r *Replica) readBacklog(s *appendStream) *raftpb.Message {
 		return nil
 	}
 
+	s.assertUnsent(s.sent.Index, entries)
 	m := r.newAppend(s, entries)
 	s.sent = positionOf(entries[len(entries)-1])
 	if s.backlogInflight == nil {

@@ -67,7 +67,7 @@ func (w *Window) RequestPermit(raftGroup storage.RaftGroupID, urgent bool, grant
 func (p *Permit) Expedite() {
 	w := p.window
 	w.mu.Lock()
-	defer w.mu.Unlock()
+	defer w.unlock()
 
 	if p.state == permitWaiting && !p.urgent {
 		w.permits.ordinary.Remove(p.element)
@@ -145,7 +145,7 @@ func (w *Window) unlockAndGrant() {
 		w.permits.outstanding++
 		granted = append(granted, p)
 	}
-	w.mu.Unlock()
+	w.unlock()
 
 	for _, p := range granted {
 		p.granted(p)

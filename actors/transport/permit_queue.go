@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/invariants"
 )
 
 // permitQueue holds a Window's permits.
@@ -54,6 +55,10 @@ func (q *permitQueue) onDequeued(m BulkMessage) {
 	case m.Backlog:
 		q.queuedBytes -= int64(m.Bytes)
 	case m.hasData():
+		if invariants.Enabled() && q.queuedAppends[m.RaftGroup] == 0 {
+			invariants.Failf("an append of Raft group %d was dequeued without being queued", m.RaftGroup)
+		}
+
 		q.queuedAppends[m.RaftGroup]--
 		if q.queuedAppends[m.RaftGroup] == 0 {
 			delete(q.queuedAppends, m.RaftGroup)

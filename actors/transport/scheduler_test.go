@@ -25,11 +25,14 @@ func (sendFunc) Stopped() {}
 func TestSmallAppendOvertakesBulkBacklog(t *testing.T) {
 	const groups, perGroup, lowRate = 16, 8, 99
 	data := make([]byte, 128<<10)
+	window := NewWindow(64 << 20)
 	var mailbox []any
 	post := func(group storage.RaftGroupID, index uint64, bytes int) {
-		mailbox = append(mailbox, NewBulkMessage(RaftMessage{RaftGroup: group, Message: &raftpb.Message{
+		m := NewBulkMessage(RaftMessage{RaftGroup: group, Message: &raftpb.Message{
 			Index: &index, Entries: []*raftpb.Entry{{Data: data[:bytes]}},
-		}}))
+		}})
+		window.Charge(&m)
+		mailbox = append(mailbox, m)
 	}
 	for i := range uint64(groups * perGroup) {
 		post(storage.RaftGroupID(i/perGroup), i%perGroup, len(data))
@@ -38,7 +41,7 @@ func TestSmallAppendOvertakesBulkBacklog(t *testing.T) {
 	s := &bulkScheduler{
 		awaitConnection: func() {},
 		sendToSelf:      func(m any) { mailbox = append(mailbox, m) },
-		queue:           BulkQueue{Window: NewWindow(64 << 20)},
+		queue:           BulkQueue{Window: window},
 	}
 	s.Actor = sendFunc(func(m RaftMessage) {
 		if got := m.Message.GetIndex(); got != next[m.RaftGroup] {
@@ -82,11 +85,15 @@ func TestWindowReservesSpaceForSmallMessages(t *testing.T) {
 func TestSmallAppendOvertakesSmallBacklogs(t *testing.T) {
 	const quiet = 99
 	queue := BulkQueue{Window: NewWindow(64 << 20)}
+	push := func(m BulkMessage) {
+		queue.Window.Charge(&m)
+		queue.Push(m)
+	}
 	for group := range storage.RaftGroupID(20) {
-		queue.Push(BulkMessage{RaftGroup: group, Bytes: 10 << 10, Backlog: true})
+		push(BulkMessage{RaftGroup: group, Bytes: 10 << 10, Backlog: true})
 	}
 
-	queue.Push(BulkMessage{RaftGroup: quiet, Bytes: 1000})
+	push(BulkMessage{RaftGroup: quiet, Bytes: 1000})
 
 	if first, _ := queue.Pop(); first.RaftGroup != quiet {
 		t.Errorf("Raft group %d is sent first, want %d", first.RaftGroup, quiet)

@@ -91,7 +91,7 @@ func (w *Window) HasRoom(n int, essential bool) bool {
 // message without data while the window is full, so that a stalled link does not collect them.
 func (w *Window) Charge(m *BulkMessage) bool {
 	w.mu.Lock()
-	defer w.mu.Unlock()
+	defer w.unlock()
 
 	isDispensable := !m.hasData() && !m.Backlog
 	if isDispensable && !w.fitsLocked(m.Bytes, w.smallMessageLimit()) {
@@ -112,7 +112,7 @@ func (w *Window) tryAcquire(n int) bool {
 	}
 
 	w.mu.Lock()
-	defer w.mu.Unlock()
+	defer w.unlock()
 
 	if n > maxFrameBytes || !w.fitsLocked(n, limit) {
 		return false
