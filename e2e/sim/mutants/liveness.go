@@ -137,8 +137,8 @@ var livenessMutants = []Mutant{
 		KnownSeed:   19,
 		Patches: []Patch{{
 			File: "actors/node/internal/leadership/manager.go",
-			Old:  `return 2*alive > len(voters)`,
-			New:  `return mutant.Enabled("isolated-rack-traps-clients") || 2*alive > len(voters)`,
+			Old:  `return p != nil && hasLiveMajority(p, view)`,
+			New:  `return p != nil && (mutant.Enabled("isolated-rack-traps-clients") || hasLiveMajority(p, view))`,
 		}},
 	},
 }
