@@ -73,7 +73,9 @@ func (r *recovery) catchUp() {
 	r.limitLinks(20, 60)
 	r.Start(r.Machines[slowNode])
 	r.await("the follower is in sync for the quiet topic", startupAllowance, func() bool { return r.isInSync(quiet) })
-	quietLatencies := r.startWriter(quiet, 1000, 100*time.Millisecond)
+
+	// A flow has priority only once per round of the fair queue, which can take 0.2 s here (ADR 3).
+	quietLatencies := r.startWriter(quiet, 1000, 300*time.Millisecond)
 	bulkLatencies := r.startWriter(bulk, 40<<10, 200*time.Millisecond)
 
 	// The partitions share the link, so none finishes before all have started.
