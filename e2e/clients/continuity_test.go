@@ -20,7 +20,10 @@ import (
 	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
-var continuityTrials = flag.Int("trials", 3, "number of trials in each repeatable scenario of TestContinuity")
+var (
+	continuityTrials = flag.Int("trials", 3, "number of trials in each repeatable scenario of TestContinuity")
+	onlyLibrary      = flag.String("library", "", "run TestContinuity with only this client library, such as franz-go")
+)
 
 const (
 	autoCreateTopics = "auto.create.topics.enable"
@@ -104,7 +107,7 @@ var continuityScenarios = []continuityScenario{
 // method and the flags.
 func TestContinuity(t *testing.T) {
 	java := newKafkaJVM(t, nil)
-	flavor, libraries := measuredFlavor(java), installContinuityLibraries(t, java)
+	flavor, libraries := measuredFlavor(java), selectLibraries(t, installContinuityLibraries(t, java))
 
 	for _, s := range continuityScenarios {
 		t.Run(s.name, func(t *testing.T) {
@@ -129,6 +132,22 @@ func TestContinuity(t *testing.T) {
 			reportContinuity(t, flavor.Name(), s, column)
 		})
 	}
+}
+
+// selectLibraries applies the flag -library.
+func selectLibraries(t *testing.T, all []continuityLibrary) []continuityLibrary {
+	if *onlyLibrary == "" {
+		return all
+	}
+	if *update {
+		t.Fatal("-update would remove the other libraries from the tables; omit -library")
+	}
+
+	i := slices.IndexFunc(all, func(l continuityLibrary) bool { return l.name == *onlyLibrary })
+	if i < 0 {
+		t.Fatalf("unknown library %q; use a name from the tables in docs/bench/recovery.md", *onlyLibrary)
+	}
+	return all[i : i+1]
 }
 
 // continuityRun is the cluster and the clients of one scenario. Each library has its own topic.
