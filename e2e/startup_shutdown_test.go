@@ -75,6 +75,7 @@ func startCommand(t *testing.T, dir string, cmd *exec.Cmd) *process {
 	r.cmd.Dir, r.cmd.Stdout, r.cmd.Stderr = dir, r, r
 	// The result must not depend on the free space of this machine's disk.
 	r.cmd.Env = append(r.cmd.Environ(), "TROUPE_DISK_FREE_MIN_PERCENT=0", "TROUPE_DISK_FREE_MIN_BYTES=0")
+	r.cmd.Env = append(r.cmd.Env, cluster.SkipBootstrapWait)
 	if err := r.cmd.Start(); err != nil {
 		t.Fatal(err)
 	}

@@ -27,6 +27,7 @@ type Broker struct {
 	config     Config
 	hooks      hooks.Options
 	nodeConfig node.Config
+	isSecured  bool // see startup.Result
 	logs       *logqueue.Queue
 	telemetry  *telemetry.Telemetry // nil if neither HTTP nor OTLP export is configured
 	node       *node.Node
@@ -136,6 +137,7 @@ func (b *Broker) startHTTP() (err error) {
 	}
 
 	o := b.gateOptions()
+	o.DistrustLocalChanges = b.isSecured
 	o.LocalToken, err = httpauth.WriteLocalToken(c.Dir, b.http.Address())
 	if err != nil {
 		return err

@@ -69,9 +69,9 @@ func (c *Config) validate() error {
 	return errors.Join(errs...)
 }
 
-// checkListeners rejects insecure listeners on a new node, and logs a warning on an existing node. It
-// must precede the creation of the store, after which the node no longer counts as new. It also
-// closes the peer ports of a secured single node.
+// checkListeners rejects insecure listeners on a new or secured data directory, and otherwise logs a
+// warning. It must precede the creation of the store, after which the directory no longer counts as
+// new. It also closes the peer ports of a secured single node.
 func (b *Broker) checkListeners() error {
 	c := &b.config
 	peers := b.hooks.PeerSecurity
@@ -99,5 +99,7 @@ func (b *Broker) checkListeners() error {
 		c.Logger.Warn("configuration warning", "warning", w)
 	}
 	b.nodeConfig.Security.RejectWhileAlone = result.RejectPeers
+	b.nodeConfig.BeforeStart = result.Protection.Enforce
+	b.isSecured = result.Secured
 	return err
 }

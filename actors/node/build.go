@@ -126,6 +126,7 @@ func (b *builder) build() (*Node, error) {
 		{"schema registry", withoutError(b.initRegistry)},
 		{"Kafka server", b.openServer},
 		{"status", withoutError(b.initObserver)},
+		{"startup checks", b.runBeforeStart},
 	} {
 		if err := b.nodeCtx.RunAs(step.name, step.run); err != nil {
 			return nil, errors.Join(err, b.lifecycle.close())
@@ -151,6 +152,13 @@ func (b *builder) build() (*Node, error) {
 		stages:    &b.stages,
 		ready:     b.ready,
 	}, nil
+}
+
+func (b *builder) runBeforeStart() error {
+	if b.config.BeforeStart == nil {
+		return nil
+	}
+	return b.config.BeforeStart(b.members.StoredImage)
 }
 
 func (b *builder) register(c component) { b.lifecycle.register(c) }
@@ -274,6 +282,7 @@ func (b *builder) initMembership() error {
 		ErasureDeadline:  b.config.Disk.ErasureDeadline,
 		ClaimBootstrap:   b.config.ClaimBootstrap,
 		DisableBootstrap: b.config.DisableBootstrap,
+		WatchCallers:     b.config.WatchCallers,
 		AutoReplaceDisk:  b.config.AutoReplaceDisk,
 	})
 	b.register(component{
@@ -331,6 +340,7 @@ func (b *builder) openTransport() error {
 		Fatal:       b.config.Fatal,
 		Origin:      b.nodeCtx.StartTime,
 		Security:    b.config.Security,
+		Callers:     b.members.CallerWatch(),
 	})
 	if err != nil {
 		return fmt.Errorf("create peer transport: %w", err)

@@ -70,6 +70,9 @@ type Config struct {
 	// ClaimBootstrap, if not nil, durably records the initial members' disks outside the cluster. It
 	// must fail if a different value is recorded. A new cluster forms only if it succeeds.
 	ClaimBootstrap func(ctx context.Context, disks string) error
+	// WatchCallers makes a node with an empty data directory listen for transport.RedialWindow before
+	// it forms a cluster, and fail if a node of another cluster calls it as a member.
+	WatchCallers bool
 	// AutoReplaceDisk lets a member rejoin with an empty data directory at its registered address,
 	// once all its partitions have a caught-up majority on other nodes.
 	AutoReplaceDisk bool
@@ -104,6 +107,9 @@ type Config struct {
 	ProfileLabels pprof.LabelSet
 	// OnStartupProgress, if not nil, receives descriptions of the progress while the store opens.
 	OnStartupProgress func(status string)
+	// BeforeStart, if not nil, is called when the store is open, before the node serves peers or
+	// clients. An error prevents the start. storedImage reads the metadata of the previous run.
+	BeforeStart func(storedImage func() (*metadata.Image, error)) error
 	// Fatal is called on an unrecoverable error or a panic, from any goroutine and possibly more than
 	// once. It may exit the process. If it returns, the node stops acknowledging requests and cancels
 	// its tasks, and the caller must call Stop.

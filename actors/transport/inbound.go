@@ -76,6 +76,9 @@ func (i *inbound) dispatchFrame(b []byte) error {
 	}
 
 	r := i.transport
+	if f.kind == framePing {
+		r.options.Callers.recordPing(f)
+	}
 	if b[0] != frameVersion {
 		r.rejectVersion(f, b[0])
 		return nil

@@ -39,6 +39,8 @@ type Options struct {
 	// busy.
 	IsBusy   func() bool
 	Security Security
+	// Callers, if not nil, observes all pings.
+	Callers *CallerWatch
 }
 
 const (

@@ -50,7 +50,8 @@ func (r *GRPCTransport) warnOpenPeerPorts() {
 
 // ServerHandshake implements credentials.TransportCredentials. gRPC closes raw after an error.
 func (c *singleNodeCredentials) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInfo, error) {
-	if len(c.transport.listPeers()) > 0 {
+	// A node that watches for callers has no data to protect yet, and must receive their pings.
+	if len(c.transport.listPeers()) > 0 || c.transport.options.Callers.admit(raw) {
 		return c.TransportCredentials.ServerHandshake(raw)
 	}
 

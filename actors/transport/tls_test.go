@@ -115,14 +115,17 @@ type tlsNode struct {
 
 func startSecure(t *testing.T, n metadata.NodeID, s Security) *tlsNode {
 	t.Helper()
-	listen, log := Address{"127.0.0.1:0", "127.0.0.1:0"}, &logBuffer{}
-	r, err := New(Options{
-		Self:        n,
-		Incarnation: 1,
-		Listen:      listen,
-		Logger:      slog.New(slog.NewTextHandler(log, nil)),
-		Security:    s,
-	})
+	return startWithOptions(t, Options{Self: n, Security: s})
+}
+
+// startWithOptions starts a transport on free ports.
+func startWithOptions(t *testing.T, o Options) *tlsNode {
+	t.Helper()
+	log := &logBuffer{}
+	o.Incarnation = 1
+	o.Listen = Address{"127.0.0.1:0", "127.0.0.1:0"}
+	o.Logger = slog.New(slog.NewTextHandler(log, nil))
+	r, err := New(o)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -101,8 +101,8 @@ func (e *adminEndpoint) request(ctx context.Context, method, path string) (*http
 	return e.attempt(ctx, method, path)
 }
 
-// attempt sends the request. If the node requires credentials and none were sent, it retries with the
-// node's local token file when that is readable.
+// attempt sends the request. If its credentials are missing or insufficient, it retries with the node's
+// local token file when that is readable.
 func (e *adminEndpoint) attempt(ctx context.Context, method, path string) (*http.Response, error) {
 	if e.body.secret && !e.allowsSecrets() {
 		return nil, errors.New(
@@ -122,9 +122,7 @@ func (e *adminEndpoint) attempt(ctx context.Context, method, path string) (*http
 	e.addCredentials(r)
 
 	resp, err := sendOnce(e.transport, r)
-	lacksCredentials := err == nil && resp.StatusCode == http.StatusUnauthorized &&
-		resp.Request.Header.Get("Authorization") == ""
-	if lacksCredentials {
+	if err == nil && httpauth.NeedsLocalToken(resp) {
 		if token := httpauth.ReadLocalToken(resp, peer); token != "" {
 			_ = resp.Body.Close() // The body is not needed.
 			r = r.Clone(ctx)

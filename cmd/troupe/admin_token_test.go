@@ -1,15 +1,18 @@
 package main
 
 import (
+	"context"
 	"encoding/pem"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
+	"github.com/troupe-mq/troupe/actors/security/authz"
 	"github.com/troupe-mq/troupe/actors/web/httpapi"
 	"github.com/troupe-mq/troupe/actors/web/httpauth"
 )
@@ -62,6 +65,50 @@ func TestAdminClientUsesLocalToken(t *testing.T) {
 	}
 	if err := change("--ca", caFile); err == nil || !strings.Contains(err.Error(), "admin.token") {
 		t.Errorf("missing token file: got %v, want an error that mentions admin.token", err)
+	}
+}
+
+// anyUser accepts every password.
+type anyUser struct{ httpauth.Users }
+
+func (anyUser) AuthenticatePassword(_ context.Context, _ netip.Addr, user, _ string) (authz.Principal, error) {
+	return authz.Principal{Type: "User", Name: user}, nil
+}
+
+// On a secured node without an authorizer, a password does not permit changes.
+func TestAdminClientUsesLocalTokenIfLoginIsInsufficient(t *testing.T) {
+	server := httptest.NewUnstartedServer(nil)
+	localToken, err := httpauth.WriteLocalToken(t.TempDir(), server.Listener.Addr())
+	if err != nil {
+		t.Fatal(err)
+	}
+	s := &fakeCluster{}
+	server.Config.Handler = httpapi.Handler(httpapi.Options{
+		Node:    s,
+		Metrics: http.NotFoundHandler(),
+		Gate:    httpauth.New(httpauth.Options{DistrustLocalChanges: true, Users: anyUser{}, LocalToken: localToken}),
+	})
+	server.Start()
+	defer server.Close()
+	t.Setenv("TROUPE_ADMIN_ADDRESS", strings.Replace(server.URL, "//", "//alice:secret@", 1))
+	t.Setenv("TROUPE_ADMIN_TOKEN", "")
+	change := func() error {
+		c := rootCommand()
+		c.SetOut(&strings.Builder{})
+		c.SetErr(&strings.Builder{})
+		c.SetArgs([]string{"cluster", "maintenance", "on", "3"})
+		return c.Execute()
+	}
+
+	if err := change(); err != nil || len(s.requests) != 1 {
+		t.Errorf("got error %v and requests %v, want one successful request", err, s.requests)
+	}
+
+	if err := os.Remove(localToken.File); err != nil {
+		t.Fatal(err)
+	}
+	if err := change(); err == nil || !strings.Contains(err.Error(), "require an admin token") {
+		t.Errorf("missing token file: got %v, want a request for the token", err)
 	}
 }
 

@@ -209,8 +209,8 @@ var catalog = config.Catalog{
 
 func serverHelp() string {
 	return `Run a node. The defaults are a single-node cluster with Kafka on port 9092, peer listeners on 9093 and 9095 (loopback
-only), HTTP on 9094 and data in ./data. A new node fails to start if an externally reachable listener has no
-authentication, unless security.insecure is true.
+only), HTTP on 9094 and data in ./data. A node with a new or secured data directory fails to start if an externally
+reachable listener has no authentication, unless security.insecure is true.
 
 If a client listener uses a default peer or HTTP port, that endpoint moves to the first unassigned port from the first
 listener's port + 4. Ports in the peers setting never move.

@@ -37,6 +37,9 @@ import (
 	"github.com/troupe-mq/troupe/storage/badger/files"
 )
 
+// skipBootstrapWaitEnv is set by test harnesses that start many new clusters with `troupe server`.
+const skipBootstrapWaitEnv = "TROUPETEST_SKIP_BOOTSTRAP_WAIT"
+
 // serve runs a node until it receives a signal, fails or is removed from the cluster. faults is nil
 // except under `troupe dev`.
 func serve(ctx context.Context, c *config.Config, faults *faultinject.Faults, file *startupFile) error {
@@ -88,6 +91,7 @@ func serve(ctx context.Context, c *config.Config, faults *faultinject.Faults, fi
 	internal.WarnInsecure = c.WarnInsecure
 	internal.SecuredController = c.SecuredController
 	internal.ExternalRegistry = newExternalRegistry(c, log)
+	internal.SkipBootstrapWait = faults != nil || c.KafkaImage || os.Getenv(skipBootstrapWaitEnv) != ""
 	internal.ClaimBootstrap = kubernetesBootstrapClaim()
 	internal.OnStartupProgress = func(status string) { reportStartupProgress(log, status) }
 	if s := c.RegistryServer; s.Listen != "" {

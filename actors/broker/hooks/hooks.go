@@ -32,6 +32,8 @@ type Options struct {
 	// LogQueue, if not nil, is the queue that the broker flushes and monitors. The broker then calls
 	// Config.Logger directly, so that logger must not block.
 	LogQueue *logqueue.Queue
+	// SkipBootstrapWait forms a new cluster without first listening for an existing one.
+	SkipBootstrapWait bool
 	// ClaimBootstrap sets the field of node.Config.
 	ClaimBootstrap func(ctx context.Context, disks string) error
 	// OnStartupProgress sets the field of node.Config.

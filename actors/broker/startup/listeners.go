@@ -34,6 +34,10 @@ type Result struct {
 	Warnings []string
 	// RejectPeers is set if the node must reject peer connections while it is the only member.
 	RejectPeers bool
+	// Secured is set if the configuration restricts access by authentication or an authorizer.
+	Secured bool
+	// Protection holds the part of the check that needs the open store.
+	Protection Protection
 }
 
 // Remedies list the ways to resolve an insecure client or peer listener, one per line, in the terms of
@@ -42,8 +46,8 @@ type Remedies struct{ Clients, Peers string }
 
 // Check loads the authentication settings in o for the client listeners, and returns an error if they
 // are invalid. It then checks for externally reachable listeners without authentication. These are an
-// error if o.DataDir is new. For an existing node they are warnings, so that an upgrade does not lock
-// out its clients and peers (ADR 23).
+// error if o.DataDir is new, or if they remove the protection that it had. Otherwise they are warnings,
+// so that an upgrade does not lock out a node's clients and peers (ADR 23).
 func (l Listeners) Check(o authn.Options, remedies Remedies) (result Result, err error) {
 	o.Listeners = nil
 	for _, c := range l.Clients {
@@ -55,9 +59,19 @@ func (l Listeners) Check(o authn.Options, remedies Remedies) (result Result, err
 		return Result{}, err
 	}
 
+	result.Secured = l.isSecured(security, o.Settings)
+	result.Protection = l.newProtection(o.DataDir, result.Secured, l.openListeners(security, o.Settings))
+	if err := result.Protection.checkMarks(); err != nil {
+		return Result{}, err
+	}
+	if result.Protection.dependsOnContents() {
+		result.Warnings = append(result.Warnings, "with these listeners, the node fails to start if its data "+
+			"directory contains users or ACLs, unless security.insecure is true")
+	}
+
 	// A peer bypasses authentication and ACLs, and any local user can reach a loopback port.
 	// AllowInsecure does not open the peer ports, because a private PLAINTEXT listener also needs it.
-	peersBypassSecurity := !l.PeerTLSRequired && !l.AllowAnonymousPeers && l.isSecured(security, o.Settings)
+	peersBypassSecurity := !l.PeerTLSRequired && !l.AllowAnonymousPeers && result.Secured
 	result.RejectPeers = peersBypassSecurity && !l.HasPeers
 	if l.AllowInsecure {
 		return result, nil
@@ -100,8 +114,24 @@ func (l Listeners) isSecured(s *authn.Security, settings map[string]string) bool
 	authenticatesClients := slices.ContainsFunc(l.Clients, func(c Listener) bool {
 		return s.Listener(c.Name).RequiresAuthentication()
 	})
-	enforcesACLs := strings.TrimSpace(settings["authorizer.class.name"]) != ""
-	return authenticatesClients || enforcesACLs || l.SecuredController
+	return authenticatesClients || hasAuthorizer(settings) || l.SecuredController
+}
+
+func hasAuthorizer(settings map[string]string) bool {
+	return strings.TrimSpace(settings["authorizer.class.name"]) != ""
+}
+
+// openListeners returns the externally reachable listeners with neither authentication nor an
+// authorizer. Peer listeners count only if nothing is secured, because a cluster is secured in steps,
+// and peer TLS can be the last.
+func (l Listeners) openListeners(s *authn.Security, settings map[string]string) []string {
+	switch {
+	case hasAuthorizer(settings):
+		return nil
+	case l.isSecured(s, settings):
+		return l.insecureClients(s)
+	}
+	return append(l.insecureClients(s), l.InsecurePeers()...)
 }
 
 func (l Listeners) insecureClients(s *authn.Security) (insecure []string) {

@@ -4,7 +4,7 @@
 // If an admin token is configured or Options.RequireAuthentication is set, anonymous requests are
 // rejected, even from the local machine. With an authorizer, reading cluster state requires the
 // Describe permission on the cluster and changing it requires Alter. Without an authorizer, changes
-// require the admin token or, if none is configured, a local request. Cross-site changes and
+// require an admin token or, on a node without any security, a local request. Cross-site changes and
 // credentials sent over an unencrypted network are always rejected.
 //
 // Gate.Authenticate identifies the caller. Gate.RequireDescribe and Gate.RequireAlter protect
@@ -68,6 +68,9 @@ type Options struct {
 	// RequireRemoteAuthentication rejects anonymous callers on other machines or behind a proxy,
 	// regardless of ACLs.
 	RequireRemoteAuthentication bool
+	// DistrustLocalChanges grants a change nothing for its loopback address, because a proxy on this
+	// machine need not identify itself. Local programs then use LocalToken.
+	DistrustLocalChanges bool
 	// LocalToken, if not nil, is an admin token for programs that can read the node's data
 	// directory.
 	LocalToken *LocalToken
@@ -117,6 +120,8 @@ type Caller struct {
 type Denial struct {
 	Code   int // HTTP status code
 	Reason string
+	// needsToken means that the caller's credentials are valid, but only an admin token suffices.
+	needsToken bool
 }
 
 func (d *Denial) Error() string { return d.Reason }
@@ -195,6 +200,11 @@ func (g *Gate) identifyCaller(r *http.Request) (Caller, *Denial) {
 		return v, newDenial(http.StatusUnauthorized,
 			"authentication required: log in as a Kafka user, or pass the admin token with --token or "+
 				"TROUPE_ADMIN_TOKEN, or as the password of the user %s", tokenUser)
+	case g.reliesOnLocalAddress(r):
+		return v, newDenial(http.StatusUnauthorized,
+			"authentication required for changes on a secured node, even from its own machine: run the command "+
+				"as the node's user, log in as a Kafka user, or log in as %s with the password in DATA_DIR/%s",
+			tokenUser, LocalTokenFile)
 	case g.rejectsAnonymous(r):
 		return v, newDenial(http.StatusUnauthorized,
 			"authentication required, because a Kafka listener requires it or none is externally reachable; "+
@@ -208,6 +218,18 @@ func (g *Gate) identifyCaller(r *http.Request) (Caller, *Denial) {
 // rejectsAnonymous reports whether r needs credentials regardless of ACLs.
 func (g *Gate) rejectsAnonymous(r *http.Request) bool {
 	return g.options.RequireAuthentication || (g.options.RequireRemoteAuthentication && isRemoteOrProxied(r))
+}
+
+// reliesOnLocalAddress reports whether r, which has no credentials, is a change that could be allowed
+// only because it appears to be local.
+func (g *Gate) reliesOnLocalAddress(r *http.Request) bool {
+	isChange := r.Method != http.MethodGet && r.Method != http.MethodHead
+	if !g.options.DistrustLocalChanges || !isChange || isRemoteOrProxied(r) {
+		return false
+	}
+
+	rules, hasACLs := g.options.Access().(*authz.Rules)
+	return g.options.RequireRemoteAuthentication || (hasACLs && rules.HasHostACLs(authz.Anonymous))
 }
 
 func isRemoteOrProxied(r *http.Request) bool {
@@ -263,6 +285,13 @@ func hasToken(r *http.Request, token string) bool {
 var changeRateExceeded = &Denial{
 	Code:   http.StatusTooManyRequests,
 	Reason: "too many changes: admin API rate limit exceeded; retry in one second",
+}
+
+var localTokenRequired = &Denial{
+	Code: http.StatusUnauthorized,
+	Reason: "changes on a secured node without an authorizer require an admin token: run the command as the " +
+		"node's user, or pass DATA_DIR/" + LocalTokenFile + " with --token or TROUPE_ADMIN_TOKEN",
+	needsToken: true,
 }
 
 // Allows reports whether the caller may perform the operation on the resource.
@@ -384,6 +413,8 @@ func (g *Gate) authorizeChange(r *http.Request) (Caller, *Denial) {
 		return v, newDenial(http.StatusUnauthorized,
 			"remote changes require admin.token; configure it on this node and pass it with "+
 				"--token or TROUPE_ADMIN_TOKEN")
+	case g.hasNoAuthorizer() && g.options.DistrustLocalChanges:
+		return v, localTokenRequired
 	case !g.Allows(v, authz.Alter, authz.ClusterResource):
 		return v, g.permissionDenial(v, "change the cluster", authz.Alter)
 	}
@@ -418,6 +449,9 @@ func (g *Gate) serveOrDeny(w http.ResponseWriter, r *http.Request, denial *Denia
 		w.Header().Set("Retry-After", "1")
 	case http.StatusUnauthorized:
 		g.writeChallenge(w, r)
+		if denial.needsToken {
+			w.Header().Add("WWW-Authenticate", insufficientScopeChallenge)
+		}
 	}
 	http.Error(w, denial.Reason, denial.Code)
 }

@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"runtime"
+	"slices"
 	"strings"
 )
 
@@ -64,6 +65,18 @@ func (t *LocalToken) valueOrEmpty() string {
 		return ""
 	}
 	return t.token
+}
+
+// insufficientScopeChallenge distinguishes valid but insufficient credentials from invalid ones
+// (RFC 6750).
+const insufficientScopeChallenge = `Bearer error="insufficient_scope"`
+
+// NeedsLocalToken reports whether a client should repeat its request with the local token. It should
+// not after invalid credentials, because that would hide the mistake.
+func NeedsLocalToken(resp *http.Response) bool {
+	sentCredentials := resp.Request.Header.Get("Authorization") != ""
+	wereInsufficient := slices.Contains(resp.Header.Values("WWW-Authenticate"), insufficientScopeChallenge)
+	return resp.StatusCode == http.StatusUnauthorized && (!sentCredentials || wereInsufficient)
 }
 
 var tokenFileChallenge = regexp.MustCompile(`^Bearer token_file="([^"\\]+)"$`)

@@ -188,11 +188,16 @@ func (n *Node) launch(cmd *exec.Cmd) error {
 	return n.machine.Do(start)
 }
 
+// SkipBootstrapWait is the environment entry with which a new node forms its cluster without first
+// listening for an existing one.
+const SkipBootstrapWait = "TROUPETEST_SKIP_BOOTSTRAP_WAIT=1"
+
 // environment returns the test's environment without TROUPE_ variables. Only nodes on separate
 // machines get the opt-outs for unauthenticated access. E2E_EXTENTS=off disables extent files, and
 // E2E_EXTENTS=alternate disables them in every second run of a node.
 func (n *Node) environment() []string {
 	env := slices.DeleteFunc(os.Environ(), func(e string) bool { return strings.HasPrefix(e, "TROUPE_") })
+	env = append(env, SkipBootstrapWait)
 
 	mode := os.Getenv("E2E_EXTENTS")
 	isSecondRun := n.starts%2 == 1

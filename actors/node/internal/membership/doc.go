@@ -1,4 +1,4 @@
-// Package membership manages this node's cluster membership: bootstrap (bootstrap.go,
+// Package membership manages this node's cluster membership: bootstrap (bootstrap.go, callers.go,
 // formation.go), joining (join.go, admission.go, register.go), verification of peers and their
 // disks (verify.go, rollback.go, clone.go, unverified.go), and disk retirement (quarantine.go,
 // expendable.go).

@@ -68,13 +68,15 @@ func (m *Manager) Start() error {
 	return nil
 }
 
-// authorizeBootstrap returns nil if the given disks may form a new cluster.
+// authorizeBootstrap returns nil if the given disks may form a new cluster. caller may be nil.
 //
 // Handshakes cannot rule out an existing cluster if all initial members have lost their disks and
 // join omits the surviving nodes. The operator can therefore disable the bootstrap, or record it
 // outside the disks, as the Helm chart does (ADR 32).
-func (m *Manager) authorizeBootstrap(initialMembers map[metadata.NodeID]uint64) error {
+func (m *Manager) authorizeBootstrap(initialMembers map[metadata.NodeID]uint64, caller *transport.Caller) error {
 	switch {
+	case caller != nil:
+		return m.errCalledAsMember(caller)
 	case m.DisableBootstrap:
 		return errBootstrapDisabled
 	case m.ClaimBootstrap == nil:
@@ -152,9 +154,17 @@ func (m *Manager) newHandshake() handshake {
 // agreeOnInitialMembers repeats handshakes until this node may bootstrap, and returns the initial
 // members' incarnations.
 func (m *Manager) agreeOnInitialMembers() (map[metadata.NodeID]uint64, error) {
+	defer m.callers.Close()
+	listenUntil := m.beginListening()
+
 	expected := m.expectedMembers()
 	lastLogged := m.nodeCtx.Now()
 	for {
+		// The caller is read before the handshakes. If it has joined this node's own cluster, they
+		// then show that the cluster exists.
+		hasListened := !m.nodeCtx.Now().Before(listenUntil)
+		caller := m.callers.First()
+
 		connChanged := m.nodeCtx.PeerConnChanged.Changed()
 		seeds := m.handshakeAddresses(m.Join)
 		responses := m.handshakeAll(expected)
@@ -165,12 +175,14 @@ func (m *Manager) agreeOnInitialMembers() (map[metadata.NodeID]uint64, error) {
 
 		// Only a new cluster needs permission. If the cluster exists, it lists this disk as an
 		// initial member, and this node merely completes its part of that bootstrap.
-		if decision.bootstrap && !decision.clusterExists {
-			if err := m.authorizeBootstrap(decision.initialMembers); err != nil {
+		formsCluster := decision.bootstrap && !decision.clusterExists
+		mustListen := formsCluster && !hasListened && caller == nil
+		if formsCluster && !mustListen {
+			if err := m.authorizeBootstrap(decision.initialMembers, caller); err != nil {
 				return nil, err
 			}
 		}
-		if decision.bootstrap {
+		if decision.bootstrap && !mustListen {
 			m.bootstrapHandshakes.Store(&responses)
 			return decision.initialMembers, nil
 		}

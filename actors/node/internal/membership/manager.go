@@ -17,6 +17,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/node/internal/leadership"
 	"github.com/troupe-mq/troupe/actors/node/internal/logmgr"
 	"github.com/troupe-mq/troupe/actors/node/internal/replicamgr"
+	"github.com/troupe-mq/troupe/actors/transport"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
 )
@@ -39,6 +40,8 @@ type Options struct {
 	DisableBootstrap bool
 	// ClaimBootstrap is described in node.Config.
 	ClaimBootstrap func(ctx context.Context, disks string) error
+	// WatchCallers is described in node.Config.
+	WatchCallers bool
 	// AutoReplaceDisk lets an empty disk replace the registered disk once DiskLossBlocker allows it.
 	AutoReplaceDisk bool
 }
@@ -65,6 +68,8 @@ type Manager struct {
 	recordMu      sync.Mutex // serializes updates of the node record
 	recordVersion uint64     // store version after the last record update; guarded by recordMu
 
+	// callers is set by LoadIdentity. It is nil unless the node listens for callers before a bootstrap.
+	callers *transport.CallerWatch
 	// bootstrapHandshakes holds the responses that led to a bootstrap in this run. The map is
 	// read-only.
 	bootstrapHandshakes atomic.Pointer[map[metadata.NodeID]handshake]
@@ -137,6 +142,7 @@ func (m *Manager) LoadIdentity() error {
 		return fmt.Errorf("write node record for node %d: %w", m.nodeCtx.ID, err)
 	}
 	m.nodeCtx.SetIdentity(&id)
+	m.initCallerWatch()
 	return nil
 }
 

@@ -347,11 +347,12 @@ func (m *Manager) checkRollback() error {
 // configuration and the last checkpoint.
 func (m *Manager) startupPeers() []metadata.NodeID {
 	peers := m.nodeCtx.ConfiguredPeers()
-	image := m.lastImage()
-	if image == nil {
+	machine, _, _, err := m.loadLastCheckpoint()
+	if err != nil {
 		return peers
 	}
 
+	image := machine.Image()
 	isAbsent := func(id metadata.NodeID) bool { return image.Nodes[id] == nil && len(image.Nodes) > 0 }
 	peers = slices.DeleteFunc(peers, isAbsent)
 	for _, id := range slices.Sorted(maps.Keys(image.Nodes)) {
@@ -363,26 +364,6 @@ func (m *Manager) startupPeers() []metadata.NodeID {
 		peers = append(peers, id)
 	}
 	return peers
-}
-
-// lastImage returns the image in the latest readable metadata checkpoint, or nil.
-func (m *Manager) lastImage() *metadata.Image {
-	states, err := m.Disk.Replicas()
-	if err != nil {
-		return nil
-	}
-	for _, s := range slices.Backward(states) { // the newest has the highest id
-		if s.RaftGroup != metadata.MetaRaftGroup {
-			continue
-		}
-
-		c, err := m.Disk.Checkpoint(s.Replica)
-		machine := metadata.NewMachine()
-		if err == nil && machine.Restore(c.Machine) == nil {
-			return machine.Image()
-		}
-	}
-	return nil
 }
 
 // retireDisk switches to a new incarnation and stops using the disk's data. The data is retained

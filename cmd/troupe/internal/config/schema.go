@@ -64,8 +64,8 @@ var Settings = []Setting{
 			"cluster metadata."},
 	{Name: "bootstrap.enabled", Group: "Cluster", Default: "true",
 		Doc: "Whether this node may form a new cluster if it and all nodes in peers and join have empty data " +
-			"directories. If false, it fails instead. Disable it after the cluster has formed, so that lost " +
-			"or unmounted disks cannot cause a second cluster.",
+			"directories, and no other cluster calls it as a member. If false, it fails instead. Disable it after " +
+			"the cluster has formed, so that lost or unmounted disks cannot cause a second cluster.",
 		validate: oneOf("true", "false"), ignoreCase: true},
 	{Name: "peer.tls.stage", Group: "Cluster", Default: "required",
 		Doc: "TLS enforcement between nodes when peer.tls.certificate is set: accepted (accept TLS " +
@@ -89,7 +89,8 @@ var Settings = []Setting{
 	{Name: "security.insecure", Group: "Network", Default: "false",
 		Doc: "Allow externally reachable listeners without authentication, including peer " +
 			"listeners that do not require TLS. If false and such a listener exists, a node with " +
-			"a new data.dir fails to start and an existing node logs a warning.",
+			"a new data.dir fails to start. So does a node whose data.dir was secured, unless it has an " +
+			"authorizer. Other nodes log a warning.",
 		validate: oneOf("true", "false"), ignoreCase: true},
 	{Name: "advertised.listeners", Group: "Network",
 		Doc: "Listener addresses advertised to clients. Defaults to listeners, with a wildcard " +

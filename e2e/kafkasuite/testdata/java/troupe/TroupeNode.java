@@ -140,6 +140,7 @@ public final class TroupeNode {
             var builder = new ProcessBuilder(System.getProperty("troupe.binary"), "server", "--config=" + file,
                 "--security.insecure=true", "--peer.allow.anonymous=true", cluster.membershipFlag(this));
             builder.environment().keySet().removeIf(name -> name.startsWith("TROUPE_"));
+            builder.environment().put("TROUPETEST_SKIP_BOOTSTRAP_WAIT", "1");
             return builder.redirectErrorStream(true).redirectOutput(ProcessBuilder.Redirect.appendTo(log.toFile()))
                 .start();
         });
