@@ -197,7 +197,7 @@ func (p *steadyProducer) commitInBackground(ctx context.Context) (stop func()) {
 // registerIDs initializes transactional IDs, padded to the given number of digits, over concurrent
 // connections. It skips IDs that another node coordinates.
 func registerIDs(t *testing.T, address string, ids, digits int) {
-	const connections, pipelineDepth = 8, 250
+	const connections, pipelineDepth = 200, 10
 	var next, again atomic.Int64
 	var all sync.WaitGroup
 	for range connections {

@@ -35,15 +35,33 @@ func dialTxn(t *testing.T, address string) *rawTxnClient {
 // roundTrip sends r with the given version and returns the response.
 func (c *rawTxnClient) roundTrip(r kmsg.Request, version int16) kmsg.Response {
 	c.t.Helper()
-	c.correlationID++
 	r.SetVersion(version)
-	_ = c.conn.SetDeadline(polltest.Deadline())
-	size := make([]byte, 4)
-	_, err := c.conn.Write(kmsg.NewRequestFormatter(kmsg.FormatterClientID("stranger")).AppendRequest(nil, r,
-		c.correlationID))
-	if err == nil {
-		_, err = io.ReadFull(c.conn, size)
+	c.send(r)
+	return c.receive(r)
+}
+
+// send writes requests, whose versions must be set, without waiting for their responses.
+func (c *rawTxnClient) send(requests ...kmsg.Request) {
+	c.t.Helper()
+	formatter := kmsg.NewRequestFormatter(kmsg.FormatterClientID("stranger"))
+	var frames []byte
+	for _, r := range requests {
+		c.correlationID++
+		frames = append(frames, formatter.AppendRequest(nil, r, c.correlationID)...)
 	}
+
+	_ = c.conn.SetDeadline(polltest.Deadline())
+	if _, err := c.conn.Write(frames); err != nil {
+		c.t.Fatalf("send %s: %v", kmsg.NameForKey(requests[0].Key()), err)
+	}
+}
+
+// receive reads the next response, which must belong to r.
+func (c *rawTxnClient) receive(r kmsg.Request) kmsg.Response {
+	c.t.Helper()
+	version := r.GetVersion()
+	size := make([]byte, 4)
+	_, err := io.ReadFull(c.conn, size)
 	body := make([]byte, binary.BigEndian.Uint32(size))
 	if err == nil {
 		_, err = io.ReadFull(c.conn, body)

@@ -295,13 +295,8 @@ func (f *fetchState) readPartitions(image *metadata.Image, expired bool) *protoc
 	} else {
 		maxBytes, f.memoryAvailable = f.call.pending.ReserveResponse(
 			f.call.maxFetchBytes(f.request.MaxBytes))
-		if maxBytes == 0 {
-			// Unless it was evicted, even an expired fetch keeps waiting for memory while an
-			// earlier response is pending, because its own could not be sent before that one.
-			mustRespond := expired && (f.evicted.Load() || f.call.pending.IsNextResponse())
-			if !mustRespond {
-				return nil
-			}
+		if maxBytes == 0 && !expired {
+			return nil
 		}
 	}
 

@@ -44,8 +44,8 @@ func startIdleFetch(
 	return elapsed
 }
 
-// At the memory limit, only the connection with the highest usage has its fetches evicted.
-func TestFetchWaitersEvictLargestConnection(t *testing.T) {
+// At the memory limit, only the largest fetches are evicted.
+func TestFetchWaitersEvictLargestFetch(t *testing.T) {
 	const forever, wait = time.Hour, 500 * time.Millisecond
 	s := newFetchSessions(func() int { return 1000 }, func() int64 { return 1 << 20 }, time.Now, &inflight.Counters{})
 	c := &limitedCluster{newFakeCluster(t, 3), 1000}
@@ -58,20 +58,20 @@ func TestFetchWaitersEvictLargestConnection(t *testing.T) {
 		t.Errorf("small fetch with a max wait of %s was evicted after %s", wait, elapsed)
 	}
 	select {
-	case elapsed := <-filling[0]:
+	case elapsed := <-filling[len(filling)-1]:
 		if elapsed < minEvictedFetchDuration {
 			t.Errorf("evicted fetch returned after %s, want at least minEvictedFetchDuration", elapsed)
 		}
 	case <-time.After(polltest.HangTimeout):
-		t.Error("no fetch of the largest connection was evicted")
+		t.Error("the last large fetch was not evicted")
 	}
 	close(greedy)
-	for _, elapsed := range filling[1:] {
+	for _, elapsed := range filling[:len(filling)-1] {
 		<-elapsed
 	}
 	if open := s.counters.Read().Outstanding(); open != "" || s.waiters.usage.Total() != 0 ||
-		len(s.waiters.byConnection) != 0 {
-		t.Errorf("after all fetches completed, %d connections still hold %d bytes; in-flight counters: %s",
-			len(s.waiters.byConnection), s.waiters.usage.Total(), open)
+		len(s.waiters.fetches) != 0 {
+		t.Errorf("after all fetches completed, %d waiters still hold %d bytes; in-flight counters: %s",
+			len(s.waiters.fetches), s.waiters.usage.Total(), open)
 	}
 }

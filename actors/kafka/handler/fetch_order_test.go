@@ -138,15 +138,15 @@ func TestPipelinedFetchReturnsRecords(t *testing.T) {
 	}
 }
 
-// Pipelined fetches complete when the client disconnects, although their responses never reach the
-// head of the queue.
+// A waiting fetch completes when its client disconnects, although later fetches have paused the
+// reader.
 func TestPipelinedFetchesEndOnDisconnect(t *testing.T) {
 	c := newCluster(t, nil)
 	if p := c.produce(9, -1, batch.Build(newRecords(1))); p.ErrorCode != 0 {
 		t.Fatalf("%+v", p)
 	}
 	conn, _ := c.pipelineFetches(slices.Repeat([]fetchSpec{{1, time.Hour}}, 10)...)
-	polltest.Until(t, "10 fetches are in flight", func() bool { return c.node.Status().InFlight["fetches"] >= 10 })
+	polltest.Until(t, "a fetch is in flight", func() bool { return c.node.Status().InFlight["fetches"] > 0 })
 	conn.Close()
 	assertNothingInFlight(t, c.node)
 }

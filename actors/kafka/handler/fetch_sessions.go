@@ -75,8 +75,8 @@ func newFetchSessions(
 	slots func() int, limit func() int64, now func() time.Time, counters *inflight.Counters,
 ) *fetchSessions {
 	waiters := &fetchWaiters{
-		limit:        func() int64 { return 4 * limit() },
-		byConnection: make(map[<-chan struct{}]*connectionFetches),
+		limit:   func() int64 { return 4 * limit() },
+		fetches: make(map[*fetchState]uint64),
 	}
 	return &fetchSessions{
 		maxSessions: slots,

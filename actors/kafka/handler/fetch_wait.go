@@ -1,7 +1,6 @@
 package handler
 
 import (
-	"slices"
 	"sync"
 	"time"
 
@@ -112,24 +111,15 @@ func (f *fetchState) canSkipRead(image *metadata.Image) bool {
 	return now.epochs == seen.epochs && !stableAdvanced && now.written-seen.written < f.missingBytes
 }
 
-// fetchWaiters limits the memory of fetches that wait for records or for earlier responses on their
-// connection. Above the limit, it evicts fetches from the largest connection of the largest tenant, so
-// that one client cannot starve the rest.
+// fetchWaiters limits the memory of fetches that wait for records. Above the limit, it evicts the
+// largest fetch of the largest tenant, so that one client cannot starve the rest.
 type fetchWaiters struct {
 	limit func() int64 // memory limit in bytes
 
-	mu           sync.Mutex
-	usage        fairshare.Usage                        // bytes
-	byConnection map[<-chan struct{}]*connectionFetches // keyed by Connection.Closed
-	lastSeq      uint64
-}
-
-// connectionFetches holds the waiting fetches of one connection.
-type connectionFetches struct {
-	seq     uint64 // arrival order, used to break ties
-	tenant  fairshare.Tenant
-	bytes   int64
-	fetches []*fetchState // oldest first
+	mu      sync.Mutex
+	usage   fairshare.Usage        // bytes
+	fetches map[*fetchState]uint64 // with their arrival order, which breaks ties
+	lastSeq uint64
 }
 
 // minEvictedFetchDuration is the minimum latency of an evicted fetch, unless its MaxWaitMillis is
@@ -142,22 +132,15 @@ func (w *fetchWaiters) register(f *fetchState) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 
-	connClosed := f.call.Connection.Closed
-	conn := w.byConnection[connClosed]
-	if conn == nil {
-		w.lastSeq++
-		conn = &connectionFetches{seq: w.lastSeq, tenant: f.call.Tenant}
-		w.byConnection[connClosed] = conn
-	}
-	conn.fetches = append(conn.fetches, f)
-	w.addBytesLocked(conn, f.bytes)
+	w.lastSeq++
+	w.fetches[f] = w.lastSeq
+	w.usage.Add(f.call.Tenant, f.bytes)
 
 	for w.usage.Total() > w.limit() {
-		largest := w.largestConnectionLocked(w.usage.Victim(conn.tenant, 0))
-		if largest == nil {
+		victim := w.largestLocked(w.usage.Victim(f.call.Tenant, 0))
+		if victim == nil {
 			return // only administrative reserves remain
 		}
-		victim := largest.fetches[0]
 		w.removeLocked(victim)
 		victim.evicted.Store(true)
 		victim.cancel.fire()
@@ -173,38 +156,21 @@ func (w *fetchWaiters) unregister(f *fetchState) {
 
 // removeLocked removes f if it is registered. The caller must hold w.mu.
 func (w *fetchWaiters) removeLocked(f *fetchState) {
-	connClosed := f.call.Connection.Closed
-	conn := w.byConnection[connClosed]
-	if conn == nil {
-		return
-	}
-
-	i := slices.Index(conn.fetches, f)
-	if i < 0 {
-		return
-	}
-
-	conn.fetches = slices.Delete(conn.fetches, i, i+1)
-	w.addBytesLocked(conn, -f.bytes)
-	if len(conn.fetches) == 0 {
-		delete(w.byConnection, connClosed)
+	if _, registered := w.fetches[f]; registered {
+		delete(w.fetches, f)
+		w.usage.Add(f.call.Tenant, -f.bytes)
 	}
 }
 
-func (w *fetchWaiters) addBytesLocked(conn *connectionFetches, bytes int64) {
-	conn.bytes += bytes
-	w.usage.Add(conn.tenant, bytes)
-}
-
-// largestConnectionLocked returns the tenant's connection whose waiting fetches use the most memory. The
-// caller must hold w.mu.
-func (w *fetchWaiters) largestConnectionLocked(tenant fairshare.ID) (largest *connectionFetches) {
-	for _, conn := range w.byConnection {
-		if conn.tenant.ID != tenant {
+// largestLocked returns the tenant's waiting fetch that uses the most memory. The caller must hold
+// w.mu.
+func (w *fetchWaiters) largestLocked(tenant fairshare.ID) (largest *fetchState) {
+	for f, seq := range w.fetches {
+		if f.call.Tenant.ID != tenant {
 			continue
 		}
-		if largest == nil || conn.bytes > largest.bytes || (conn.bytes == largest.bytes && conn.seq > largest.seq) {
-			largest = conn
+		if largest == nil || f.bytes > largest.bytes || (f.bytes == largest.bytes && seq > w.fetches[largest]) {
+			largest = f
 		}
 	}
 	return largest

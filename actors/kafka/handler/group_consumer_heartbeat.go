@@ -2,7 +2,6 @@ package handler
 
 import (
 	"slices"
-	"sync"
 	"sync/atomic"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -56,8 +55,8 @@ func consumerGroupHeartbeat(c *Call, tracker *coordinator.TopicTracker) {
 		intervalMS: GroupSetting(c.Cluster, request.Group, "consumer.heartbeat.interval.ms"),
 	})
 
-	pending := &pendingHeartbeat{Call: c, group: handle, tracker: tracker, queue: c.heartbeatQueue(), reject: reject}
-	pending.begin()
+	pending := &pendingHeartbeat{Call: c, group: handle, tracker: tracker, reject: reject}
+	pending.submit()
 }
 
 // pendingHeartbeat is a ConsumerGroupHeartbeat request that the coordinator has not yet applied.
@@ -65,23 +64,31 @@ type pendingHeartbeat struct {
 	*Call
 	group   GroupHandle
 	tracker *coordinator.TopicTracker
-	queue   *heartbeatQueue
 	reject  func(*protocol.Error)
 
-	image *metadata.Image     // image to match the regex against; nil if no matching is needed
+	image *metadata.Image     // image to match the regex against
 	found *member.RegexResult // the regex and, after resolveRegex, its matching topics
 }
 
-// begin sends the heartbeat to its coordinator. The heartbeat is queued if its regex must be
-// resolved first or earlier heartbeats are pending.
-func (h *pendingHeartbeat) begin() {
+// errConnectionClosed completes a request whose client has disconnected. No client receives it.
+var errConnectionClosed = protocol.Errorf(kerr.NetworkException, "connection closed")
+
+// submit sends the heartbeat to its coordinator. If its regex must be resolved first, it does so on
+// another goroutine and submits the heartbeat again.
+func (h *pendingHeartbeat) submit() {
 	h.group.Do(func(now int64, coord *group.Coordinator) {
-		applied := false
-		if !h.queue.hasPending() {
-			applied = h.tryApply(now, coord)
+		// A client that disconnected during the resolution must not join, because its absence would
+		// go undetected for a full session timeout.
+		if h.found != nil && isClosed(h.Connection.Closed) {
+			h.reject(errConnectionClosed)
+			return
 		}
-		if !applied {
-			h.queue.add(h)
+
+		if !h.tryApply(now, coord) {
+			h.Go(func() {
+				h.resolveRegex()
+				h.submit()
+			})
 		}
 	}, h.reject)
 }
@@ -108,100 +115,11 @@ func (h *pendingHeartbeat) tryApply(now int64, coord *group.Coordinator) bool {
 	return true
 }
 
-// errConnectionClosed completes a request whose client has disconnected. No client receives it.
-var errConnectionClosed = protocol.Errorf(kerr.NetworkException, "connection closed")
-
-// resolveAndApply resolves the regex and retries until the coordinator applies or rejects the
-// heartbeat. A disconnected client may leave but not join, because its absence would go undetected
-// for a full session timeout.
-func (h *pendingHeartbeat) resolveAndApply() {
-	leaving := h.Body.(*kmsg.ConsumerGroupHeartbeatRequest).MemberEpoch < 0
-	for finished := false; !finished; {
-		h.resolveRegex()
-		actors.AwaitAll(h.Cluster.Runtime(), func(done func()) {
-			reject := func(err *protocol.Error) {
-				finished = true
-				h.reject(err)
-				done()
-			}
-
-			h.group.Do(func(now int64, coord *group.Coordinator) {
-				if !leaving && isClosed(h.Connection.Closed) {
-					reject(errConnectionClosed)
-					return
-				}
-				finished = h.tryApply(now, coord)
-				done()
-			}, reject)
-		})
-	}
-}
-
 func (h *pendingHeartbeat) resolveRegex() {
-	if h.image == nil {
-		return
-	}
-
 	query := coordinator.TopicQuery{Image: h.image, Regex: h.found.Regex, Client: h.From}
 	h.found.Topics = h.tracker.Search(h.Cluster.Runtime(), query, h.Connection.Closed, func(name string) bool {
 		return h.isAllowed(authz.Describe, authz.Topic, name)
 	})
-}
-
-// heartbeatQueue holds a connection's heartbeats that await regex resolution, and all later
-// heartbeats. They are applied in order, so that a leave cannot overtake a join. This adds no
-// latency, because responses are sent in request order.
-type heartbeatQueue struct {
-	mu      sync.Mutex
-	pending []*pendingHeartbeat // the first element is in progress
-}
-
-// heartbeatQueueKey is the key of the heartbeatQueue in Connection.Values.
-const heartbeatQueueKey = "heartbeat queue"
-
-// heartbeatQueue returns the connection's queue, creating it if needed. It must run on the
-// connection's reader goroutine.
-func (c *Call) heartbeatQueue() *heartbeatQueue {
-	queue, known := c.Connection.Values[heartbeatQueueKey].(*heartbeatQueue)
-	if !known {
-		queue = new(heartbeatQueue)
-		c.Connection.Values[heartbeatQueueKey] = queue
-	}
-	return queue
-}
-
-func (q *heartbeatQueue) hasPending() bool {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	return len(q.pending) > 0
-}
-
-func (q *heartbeatQueue) add(b *pendingHeartbeat) {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-
-	q.pending = append(q.pending, b)
-	if len(q.pending) > 1 {
-		return
-	}
-
-	b.Go(func() {
-		for ; b != nil; b = q.next() {
-			b.resolveAndApply()
-		}
-	})
-}
-
-// next removes the completed heartbeat and returns its successor, or nil if the queue is empty.
-func (q *heartbeatQueue) next() *pendingHeartbeat {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-
-	q.pending = slices.Delete(q.pending, 0, 1)
-	if len(q.pending) == 0 {
-		return nil
-	}
-	return q.pending[0]
 }
 
 // connectedMember identifies the group member that last sent a heartbeat on a connection.

@@ -1,6 +1,7 @@
 package handler
 
 import (
+	"bytes"
 	"net"
 	"testing"
 	"time"
@@ -52,14 +53,12 @@ func (h *longPollHandler) Handle(r *server.Request, p *server.Pending) {
 	}()
 }
 
-// A wait without a timeout ends early when the connection's pending request queue stays full.
+// A wait without a timeout ends early when the connection's next request waits for it.
 func TestAwaitRecordsEndsUnderBackpressure(t *testing.T) {
-	h := &longPollHandler{ended: make(chan wakeReason, 1)}
+	h := &longPollHandler{ended: make(chan wakeReason, 2)}
 	s, err := server.Listen(server.Options{
-		Listeners:    []server.Listener{{Name: "PLAINTEXT", Listen: "127.0.0.1:0"}},
-		Handler:      h,
-		MaxPending:   1,
-		StallTimeout: 100 * time.Millisecond,
+		Listeners: []server.Listener{{Name: "PLAINTEXT", Listen: "127.0.0.1:0"}},
+		Handler:   h,
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -73,7 +72,7 @@ func TestAwaitRecordsEndsUnderBackpressure(t *testing.T) {
 	defer c.Close()
 	fetch := kmsg.NewPtrFetchRequest()
 	fetch.Version = 11
-	if _, err := c.Write(kmsg.NewRequestFormatter().AppendRequest(nil, fetch, 1)); err != nil {
+	if _, err := c.Write(bytes.Repeat(kmsg.NewRequestFormatter().AppendRequest(nil, fetch, 1), 2)); err != nil {
 		t.Fatal(err)
 	}
 	select {

@@ -80,19 +80,15 @@ const (
 )
 
 // awaitRecords waits up to d for a signal on changed. If memoryAvailable is non-nil, the response
-// could not reserve memory, and it waits for that channel instead. The wait for memory has no
-// timeout while an earlier response is pending, since this response could not be sent before it.
+// could not reserve memory, and it waits for that channel instead.
 //
-// Otherwise, a zero d ignores both channels, so that continuous signals cannot postpone the timeout
-// forever. The wait also times out early when too many later responses are queued.
+// A zero d ignores both channels, so that continuous signals cannot postpone the timeout forever.
+// The wait also times out early if it delays the connection's next request.
 //
 // It returns wakeCanceled if the connection or superseded is closed. The caller must then respond
-// immediately, because its response may never reach the head of the queue.
+// immediately.
 func (c *Call) awaitRecords(d time.Duration, changed, memoryAvailable, superseded <-chan struct{}) wakeReason {
 	switch {
-	case memoryAvailable != nil && !c.pending.IsNextResponse():
-		changed = memoryAvailable
-		d = actors.Forever
 	case d == 0:
 		changed = nil
 	case memoryAvailable != nil:

@@ -157,43 +157,32 @@ func (f *regexFixture) createTopic(t *testing.T, name string, id byte) {
 	})
 }
 
-// A client that leaves or disconnects during regex resolution must not end up in the group. Its
-// partitions would go unread for a full session timeout.
+// A client that disconnects during regex resolution must not end up in the group. Its partitions
+// would go unread for a full session timeout.
 func TestPendingRegexJoinDoesNotOutliveMember(t *testing.T) {
 	for _, tc := range []struct {
-		name                        string
-		member, leaves, disconnects bool // member: the client has already joined
+		name  string
+		epoch int32 // of the pending heartbeat
 	}{
-		{"join and leave", false, true, false},
-		{"join and disconnect", false, false, true},
-		{"join, leave and disconnect", false, true, true},
-		{"a member leaves", true, true, false},
-		{"member leaves and disconnects", true, true, true},
+		{name: "join and disconnect", epoch: 0},
+		{name: "leave and disconnect", epoch: -1},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			a, closed, epoch := newRegexFixture(t), make(chan struct{}), int32(0)
+			a, closed := newRegexFixture(t), make(chan struct{})
 			conn := &server.Connection{Closed: closed, Values: map[string]any{}}
-			if tc.member {
-				epoch = a.heartbeat(conn, "m", 0)().MemberEpoch
-				a.createTopic(t, "t2", 2)
+			if tc.epoch < 0 {
+				a.heartbeat(conn, "m", 0)()
+				a.createTopic(t, "t2", 2) // invalidates the resolved regex
 			}
+
 			a.serial.gate = make(chan struct{})
-			responses := []func() *kmsg.ConsumerGroupHeartbeatResponse{a.heartbeat(conn, "m", epoch)}
-			if tc.leaves {
-				responses = append(responses, a.heartbeat(conn, "m", -1))
-			}
-			if tc.disconnects {
-				close(closed)
-			}
+			await := a.heartbeat(conn, "m", tc.epoch)
+			close(closed)
 			close(a.serial.gate)
-			for _, await := range responses {
-				await()
-			}
+			await()
+
 			if g := a.describe(); len(g.Members) > 0 {
 				t.Errorf("got members %+v, want none", g.Members)
-			}
-			if !tc.disconnects {
-				close(closed)
 			}
 		})
 	}

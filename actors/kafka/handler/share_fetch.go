@@ -122,9 +122,7 @@ func (f *shareFetchState) run() {
 		}
 
 		got, memoryAvailable := f.acquireRecords()
-		queued := memoryAvailable != nil && !f.call.pending.IsNextResponse() // An earlier response must be sent first.
-		timedOut := expired && !queued
-		if timedOut || slices.ContainsFunc(got, shareFetchResult.endsWait) {
+		if expired || slices.ContainsFunc(got, shareFetchResult.endsWait) {
 			f.respond(got)
 			return
 		}

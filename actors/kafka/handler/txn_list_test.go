@@ -101,7 +101,7 @@ func (l *listTxnHandler) Handle(r *server.Request, p *server.Pending) {
 
 // Concurrent requests that exceed the response memory limit receive a retriable error.
 func TestListTransactionsSharesMemoryLimit(t *testing.T) {
-	const idsPerCoordinator, clients = 1000, 20
+	const idsPerCoordinator, clients = 1000, 5 // as many as the memory for descriptions admits
 	l := &listTxnHandler{txns: newTxnCoordinators(idsPerCoordinator), handled: make(chan struct{})}
 	last := l.txns.coords[4]
 	l.txns.initProducer(last, "late") // All requests wait for this write to commit.
@@ -146,7 +146,7 @@ func TestListTransactionsSharesMemoryLimit(t *testing.T) {
 				n, kerr.ErrorForCode(got.ErrorCode))
 		}
 	}
-	if complete < 1 || complete > 6 {
-		t.Errorf("%d concurrent 600 KB responses succeeded with a 4 MiB limit, want 1 to 6", complete)
+	if complete < 1 || complete > 4 {
+		t.Errorf("%d concurrent 600 KB responses succeeded with a 4 MiB limit, want 1 to 4", complete)
 	}
 }

@@ -31,15 +31,14 @@ const (
 		nodeMaxRequestBytes + nodeRequestMemory/2 + // the two over-limit slots
 		2*nodeRequestMemory/8 + 64*kib + 2*mib // the allowances and slots of the size classes
 
-	fetchMemoryBound  = nodeResponseMemory * 8 / 7 / 2 // a response is charged for two copies
-	queuedMemoryBound = nodeResponseMemory / 4 * 8 / 7
+	fetchMemoryBound = nodeResponseMemory * 8 / 7 / 2 // a response is charged for two copies
 )
 
 const (
 	// attackTime exceeds the time limits below, so that a starved client fails the test.
 	attackTime = 240 * time.Second
 
-	// cleanupTime covers a paused reader, which notices a disconnect only after StallTimeout.
+	// cleanupTime covers a blocked write, which ends only after StallTimeout.
 	cleanupTime = 35 * time.Second
 )
 
@@ -229,8 +228,8 @@ func checkAdmission(t *testing.T, seed uint64) {
 	if peak.fetches > fetchMemoryBound {
 		t.Errorf("unsent fetch responses: got %d bytes, want at most %d", peak.fetches, fetchMemoryBound)
 	}
-	if peak.queued > queuedMemoryBound {
-		t.Errorf("queued responses: got %d bytes, want at most %d", peak.queued, queuedMemoryBound)
+	if peak.queued > 0 {
+		t.Errorf("responses built during an earlier long poll: got %d bytes, want 0", peak.queued)
 	}
 
 	// All clients are gone. The server must release their resources without being closed.

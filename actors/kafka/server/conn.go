@@ -9,6 +9,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/troupe-mq/troupe/actors/monitoring/latency"
 	"github.com/troupe-mq/troupe/actors/security/authn"
 	"github.com/troupe-mq/troupe/actors/security/authz"
@@ -22,16 +24,12 @@ const readBufferBytes = 2 << 10
 
 // conn is a client connection.
 //
-// Responses must be sent in request order. Kafka ensures this by processing one request per
-// connection at a time. Here, requests run concurrently, so that pipelined Produce requests do not
-// wait for each other's commits. The reader goroutine decodes a request, queues a Pending for it
-// and calls the handler. Any goroutine may resolve the Pending, and the writer goroutine sends the
-// responses in queue order.
+// The reader goroutine decodes a request, queues a Pending for it and calls the handler. Any
+// goroutine may resolve the Pending, and the writer goroutine sends the responses in queue order.
+// Only the requests of a pipeline share the queue (see order.go).
 //
-// The client thus controls how much work is in flight, and three node-wide budgets limit its
-// memory: requestBudget covers requests, responseBudget covers responses whose size the client
-// controls, and backlogBudget covers finished responses that wait for earlier ones. When a request
-// cannot be admitted, the reader stops reading, and TCP flow control slows the client (ADR 21).
+// When a request cannot be admitted, the reader stops reading, and TCP flow control slows the
+// client (ADR 21).
 type conn struct {
 	server             *Server
 	nc                 net.Conn
@@ -51,34 +49,30 @@ type conn struct {
 	since              time.Time
 	identity           atomic.Pointer[clientIdentity] // nil before its first request
 	queue              chan *Pending                  // from reader to writer, in request order; closed by the reader
-	queued             uint64                         // total requests queued; owned by the reader
-	sequence           responseSequence               // guarded by the server's responseBudget
+	pacer              responsePacer
 
 	// The reader writes these fields with Server.mu held.
 	tenant        fairshare.Tenant
 	authenticated bool // tenant is a principal, not a source address
 
-	lastRequestBytes int  // size of the last complete request; owned by the reader
-	addedOffsets     bool // see trackAddOffsets; owned by the reader
+	// Owned by the reader.
+	lastKey          kmsg.Key      // of the last complete request
+	lastRequestBytes int           // size of the last complete request
+	sentAhead        bool          // the current request began to arrive with the previous one
+	addedOffsets     bool          // see trackAddOffsets
+	pollDue          chan struct{} // Pending.due of the last long poll
 
-	backlog connBacklog
-	head    atomic.Pointer[Pending] // the response that the writer is waiting for, or nil
-	// latency.Timestamp by which more request data must arrive; see growGrant
-	receiveDeadline atomic.Int64
-	expedited       atomic.Bool  // responses that block the backlog are due; see expedite
-	lastUsed        atomic.Int64 // latency.Timestamp of the last activity; see idleSince
-	reading         atomic.Bool  // a request or handshake message is partially received
-	pacedBytes      atomic.Int64 // the part of inFlightBytes that Pending.ShortenPipeline has marked
-	inFlightBytes   atomic.Int64 // bytes of requests that await a response or are still executing
-	waiting         atomic.Int64 // number of requests awaiting a response
-	// longPolls is the number of waiting requests that are unresolved long polls.
-	longPolls atomic.Int64
-	// blocked is set during a response write, which stalls if the client does not read.
-	blocked      atomic.Bool
-	readerWakeup chan struct{} // signaled after a response is sent
-	tooSlow      atomic.Bool   // closed as a slow sender to free memory
-	resetOnClose atomic.Bool   // see setResetOnClose
-	unavailable  atomic.Bool   // the node caused the close; see ErrUnavailable
+	lastUsed      atomic.Int64  // latency.Timestamp of the last activity; see idleSince
+	reading       atomic.Bool   // a request or handshake message is partially received
+	pacedBytes    atomic.Int64  // the part of inFlightBytes that Pending.ShortenPipeline has marked
+	inFlightBytes atomic.Int64  // bytes of requests that await a response or are still executing
+	waiting       atomic.Int64  // number of requests awaiting a response
+	unsentBytes   atomic.Int64  // memory of finished responses; see chargeResponse
+	polling       atomic.Bool   // the only waiting request is an unresolved long poll
+	readerWakeup  chan struct{} // signaled after a response is sent
+	tooSlow       atomic.Bool   // closed as a slow sender to free memory
+	resetOnClose  atomic.Bool   // see setResetOnClose
+	unavailable   atomic.Bool   // the node caused the close; see ErrUnavailable
 	// mutedUntil is the end of the current throttle, or nil if the connection is not muted.
 	mutedUntil atomic.Pointer[time.Time]
 	// revocationScans counts the calls of closeRevoked that found the session revoked.
@@ -161,19 +155,12 @@ func (c *conn) closeSlow() {
 // stopReading interrupts the reader. Pending responses are still sent.
 func (c *conn) stopReading() { c.nc.SetReadDeadline(time.Unix(1, 0)) }
 
-// hasOnlyLongPolls reports whether requests are pending and all are long polls. Shutdown does not
-// wait for such connections.
-func (c *conn) hasOnlyLongPolls() bool {
-	polls := c.longPolls.Load()
-	return polls > 0 && polls == c.waiting.Load()
-}
-
 // release frees the resources of a finished request, except memory retained by Pending.Hold.
 func (c *conn) release(p *Pending) {
 	c.lastUsed.Store(int64(latency.Now()))
 	c.waiting.Add(-1)
 
-	c.removeFromBacklog(p)
+	c.unsentBytes.Add(-p.unsentBytes)
 	if p.sending {
 		p.requestGrant.endSend()
 	}
@@ -184,12 +171,6 @@ func (c *conn) release(p *Pending) {
 	p.unref()
 
 	c.wakeReader()
-
-	// Server.Close checks this condition only once. If the last other request finishes later, the
-	// long polls would otherwise delay the shutdown for the entire grace period.
-	if c.server.isStopping() && c.hasOnlyLongPolls() {
-		c.close()
-	}
 }
 
 // wakeReader signals the reader to recheck its flow control limits.

@@ -1,7 +1,8 @@
 // Package server manages Kafka client connections. Each connection has a reader and a writer
-// goroutine, linked by a FIFO queue of pending responses. Requests run concurrently, so clients
-// control how much work is in flight. The rules below bound its memory without letting some clients
-// stop the rest (ADR 21). Most of them pause the reader, so that TCP slows the client.
+// goroutine, linked by a FIFO queue of pending responses. A connection's requests take effect in
+// the order sent, and only those of a pipeline overlap. The rules below bound their memory without
+// letting some clients stop the rest (ADR 21). Most of them pause the reader, so that TCP slows the
+// client.
 //
 // # Terminology
 //
@@ -9,18 +10,18 @@
 //	budget    a node-wide memory limit, which applies to each tenant's load
 //	grant     the memory that one request or response holds in a budget
 //	Pending   a request's place in the response queue, and the owner of its grants
-//	backlog   finished responses that wait for an earlier response of their connection
+//	pipeline  consecutive Produce requests, or consecutive OffsetCommit requests, of a connection
 //	slot      the permission for one request to exceed a limit
 //
 // # Path of a request
 //
-//	reader    awaitCapacity       waits for the connection's own limits
-//	          reserveBacklog      waits for the backlog budget, if the request is pipelined
+//	reader    awaitTurn           waits for earlier requests and the connection's own limits
+//	          reserveDescription  acquires the description budget, for an administrative read
 //	          readFrame           acquires the request budget in steps, as the bytes arrive
 //	          delayIfOverloaded   delays Produce while the node lacks CPU time
 //	          dispatch            decodes the request, queues its Pending and calls the Handler
 //	handler   ReserveResponse     acquires the response budget before it reads records
-//	          Resolve             charges the response to the backlog or request budget
+//	          Resolve             charges the response to the request budget
 //	writer    flush               sends the responses in order, then releases their grants
 //
 // Each rule is listed with the failure that it prevents, and a test that fails without it. Some of
@@ -28,6 +29,11 @@
 //
 // # Rules for requests
 //
+//   - A request waits for the earlier responses of its connection, unless it continues a pipeline.
+//     Otherwise, their handlers race (TestOnlyPipelinesOverlap).
+//   - A long poll ends early when a request waits for it. A paused reader cannot detect a
+//     disconnect, so a vanished client would otherwise hold memory until the timeout that it chose
+//     (TestLongPollEndsForNextRequest, TestPausedReaderReleasedAfterDisconnect).
 //   - The request budget covers a request until it has a response and its work has finished.
 //     Otherwise, concurrent or abandoned uploads exhaust memory (TestAdmissionUnderAttack,
 //     TestHoldRetainsRequestMemory).
@@ -57,29 +63,23 @@
 //
 //   - The response budget grants a fetch at most a quarter of its free memory. Otherwise, clients
 //     that do not read exhaust memory (TestAdmissionUnderAttack).
-//   - Any other large response retains request memory until it is sent. Otherwise, slow readers of
-//     responses that echo their requests exhaust memory (TestUnsentResponseRetainsRequestMemory).
+//   - Administrative descriptions reserve an estimate in their own budget, under the rules for
+//     requests. Otherwise, they exhaust memory or block producers
+//     (TestDescriptionsBoundedAndAllServed, TestSlowDescribersDelayNoSmallerRequest).
+//   - Beyond 64 KiB per connection, any other response retains request memory until it is sent.
+//     Otherwise, responses that echo their requests exhaust memory
+//     (TestUnsentResponseRetainsRequestMemory, TestQueuedResponsesRetainOnlyTheirOwnMemory).
 //     Its request is overtaken and disconnected like a slow upload, because it would otherwise block
 //     requests for as long as its client reads (TestSlowReaderClosedAfterBlockingRequests).
-//   - A connection builds fetch responses in request order. Otherwise, later responses take the
-//     memory that the first needs (TestResponsesBuiltInRequestOrder).
-//   - Above 1/8 of the budget, the pacer limits a response to one second of its client's reading,
-//     and the next is built only after the write. Without either rule, a few slow readers hold the
-//     whole budget (TestResponseSizeFollowsReadRate, TestResponseNotBuiltAheadUnderPressure).
+//   - Above 1/8 of the budget, the pacer limits a response to one second of its client's reading.
+//     Otherwise, a few slow readers hold the whole budget (TestResponseSizeFollowsReadRate).
 //   - Above half of the budget, writes time out sooner. Otherwise, stalled readers hold their
 //     grants six times as long (TestResponseTimeoutDependsOnRate).
-//   - The backlog budget stops pipelining when it is full. Otherwise, responses accumulate after
-//     long polls without bound (TestBacklogBoundedAcrossConnections).
-//   - At twice that budget, the echo of a huge request closes its connection. Otherwise, every
-//     connection that was admitted earlier queues one (TestBacklogBoundedForEchoedRequests).
-//   - A long poll is expedited if its backlog is needed or its reader stays paused. A paused reader
-//     cannot detect a disconnect, so a vanished client would otherwise hold memory until the
-//     timeout that it chose (TestBacklogReleasedAfterDisconnect, TestAdmissionUnderAttack).
 //
 // # Rules for connections and a busy node
 //
-//   - A connection has limits for its requests and its backlog, so that one pipeline cannot fill a
-//     budget (TestConnectionBytesLimitsOneClient, TestBacklogBoundedPerConnection).
+//   - A connection has limits for its requests and its finished responses, so that one pipeline
+//     cannot fill a budget (TestConnectionBytesLimitsOneClient, TestQueuedResponsesPauseReader).
 //   - Its request limit is lower while the disk is saturated or a replica is slow, because more
 //     records would only wait (TestSaturatedDiskPausesOnlyBulkPipelines,
 //     TestSlowReplicaDelaysOnlyItsProducers).
@@ -100,19 +100,18 @@
 // tenant, because the tenant loses its access to the slots at 64 KiB. Each tenant also has its
 // guaranteed 16 KiB. Decoding can raise the request in a slot to 2L.
 //
-// Fetch responses and the backlog take at most 8/7 of their budgets. These limits are soft: a
-// single batch can exceed its grant, and a response can exceed its backlog reservation. Each
-// connection also has small buffers, and the responses that it is writing or will write next. Those
-// are charged only for their records and for the memory of their requests. A description of much
-// cluster state, such as the metadata of all topics, is limited only by the number of connections.
+// Fetch responses take at most 8/7 of their budget, and descriptions have the same bound as
+// requests. These limits are soft: a single batch can exceed its grant, and a description can exceed
+// its estimate, after which later descriptions wait. Each connection also has small buffers, and at
+// most one response that far exceeds its request without being a description, such as the metadata
+// of all topics. Producers and consumers depend on those, so only the connection limits bound them.
 //
 // # Why clients make progress
 //
-// The budgets cannot wait for each other in a cycle. A request acquires them in the order of its
-// path, and the first request of a connection needs no backlog. The oldest response waits only for
-// the response budget, whose holders wait only for their own sockets. Within the request budget,
-// the slots let one partial request finish. Every wait thus ends at a handler or a client. Long
-// polls can be expedited, and a client must sustain a minimum rate or is disconnected.
+// The budgets cannot wait for each other in a cycle. A request uses either the request budget or the
+// description budget. A fetch then waits for the response budget, whose holders wait only for their
+// own sockets. Within a budget, the slots let one partial request finish. Every wait thus ends at a
+// handler or a client, and a client must sustain a minimum rate or is disconnected.
 //
 // Only the over-limit slots serve their waiters in order, but any upload can use them if the other
 // tenants fill the budget. In each round, a hostile tenant occupies a slot for one quantum and at
@@ -123,10 +122,10 @@
 //
 // # Reading order
 //
-// Start with conn.go, read.go, request.go and write.go. Then, as needed:
+// Start with conn.go, read.go, order.go, request.go and write.go. Then, as needed:
 //
 //   - requests: request_budget.go, over_limit.go, size_class.go, overload.go, http_memory.go
-//   - responses: response_budget.go, pacer.go, unsent.go, backlog.go, expedite.go
+//   - responses: response_budget.go, pacer.go, unsent.go, descriptions.go
 //   - connection limits: server.go, eviction.go, tenant.go, listener_limits.go, descriptors.go
 //   - authentication, which has its own request budget: login.go, handshake.go, revocation.go
 package server

@@ -19,7 +19,7 @@ func (s *Server) levels() []fairshare.Level {
 		measure("request_memory", &s.budget.mu, &s.budget.usage, s.budget.limit),
 		measure("login_memory", &s.preauthBudget.mu, &s.preauthBudget.usage, s.preauthBudget.limit),
 		measure("response_memory", &s.responseBudget.mu, &s.responseBudget.usage, s.responseBudget.limit),
-		measure("queued_responses", &s.backlogBudget.mu, &s.backlogBudget.usage, s.backlogBudget.limit),
+		measure("description_memory", &s.descriptionBudget.mu, &s.descriptionBudget.usage, s.descriptionBudget.limit),
 		measure("login_connections", &s.mu, &s.connsBySource.usage, int64(s.options.MaxUnauthenticated)),
 		s.connectionLevel(),
 	}

@@ -66,9 +66,10 @@ func (g *requestGrant) isOverLimit() bool {
 
 // needsSlot reports whether g, which does not fit in the budget, may use an over-limit slot. A
 // request without memory cannot be part of a deadlock, but larger tenants could fill the budget
-// before it every time. Small requests have the reserve instead.
+// before it every time. Small requests have the reserve instead. An estimate is acquired at once, so
+// smaller estimates could also fill the budget before it.
 func (g *requestGrant) needsSlot() bool {
-	return g.bytes > 0 || !g.small && g.budget.usage.IsBelowAverage(g.tenant)
+	return g.bytes > 0 || g.estimated || !g.small && g.budget.usage.IsBelowAverage(g.tenant)
 }
 
 // parkIfOverLimit lets g vacate its slot at the start of a wait whose duration the client controls.

@@ -1,6 +1,8 @@
 package server
 
 import (
+	"bufio"
+	"bytes"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -75,12 +77,17 @@ func TestSaturatedDiskPausesOnlyBulkPipelines(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			o := Options{DiskSaturated: func() bool { return test.saturated }}
 			o.setDefaults()
-			c := &conn{server: &Server{options: o}, readerWakeup: make(chan struct{}, 1)}
+			next := bufio.NewReader(bytes.NewReader(encodeProduce(100)))
+			next.Peek(1)
+			c := &conn{
+				server: &Server{options: o}, in: next, lastKey: kmsg.Produce,
+				readerWakeup: make(chan struct{}, 1),
+			}
 			c.waiting.Store(test.requests)
 			c.inFlightBytes.Store(test.bytes)
 
 			result := make(chan error, 1)
-			go func() { result <- c.awaitCapacity() }()
+			go func() { result <- c.awaitTurn() }()
 			synctest.Wait()
 			if paused := len(result) == 0; paused != test.wantPause {
 				t.Errorf("%s: paused = %t, want %t", test.name, paused, test.wantPause)

@@ -50,8 +50,8 @@ func (p *responsePacer) endWrite(bytes int) {
 	}
 }
 
-// onNextRequest is called for a request that was not pipelined. It raises the estimate to twice the
-// last write if that write began less than a second ago.
+// onNextRequest is called for a request that the client sent after the previous response. It raises
+// the estimate to twice the last write if that write began less than a second ago.
 func (p *responsePacer) onNextRequest() {
 	if p.sent.Load() == 0 {
 		return

@@ -44,60 +44,17 @@ func (c *conn) readRequests() error {
 	}
 
 	for {
-		// Waiting for capacity first leaves further requests in the socket instead of in memory.
-		// The throttle is checked after a request begins to arrive, because a response can mute the
-		// connection while the reader is idle.
-		for _, step := range []func() error{c.awaitCapacity, c.awaitRequest, c.awaitUnmuted, c.readRequest} {
+		// Bytes that arrived with the previous request were sent before its response.
+		c.sentAhead = c.in.Buffered() > 0
+
+		// The throttle is checked after the wait for earlier responses, which can mute the connection.
+		for _, step := range []func() error{c.awaitRequest, c.awaitTurn, c.awaitUnmuted, c.readRequest} {
 			if err := step(); err != nil {
 				return err
 			}
 		}
 		c.markIdle()
 	}
-}
-
-// awaitCapacity blocks until the connection may read another request. It waits during response
-// writes, so that a client that does not read cannot accumulate responses, and while the backlog or
-// in-flight limits are reached. After StallTimeout it expedites the head response, because a paused
-// reader cannot detect a disconnect.
-func (c *conn) awaitCapacity() error {
-	for c.blocked.Load() || c.backlog.isFull() || c.isPipelineFull() {
-		var timeout <-chan time.Time
-		if !c.blocked.Load() { // a blocked write has its own deadline
-			timeout = time.After(c.server.options.StallTimeout)
-		}
-
-		select {
-		case <-c.readerWakeup:
-		case <-timeout:
-			c.expedite()
-		case <-c.closed:
-			return errStopped
-		case <-c.server.stopping:
-			return errStopped
-		}
-	}
-	return nil
-}
-
-// saturatedConnectionBytes replaces Options.ConnectionBytes while the disk is saturated.
-const saturatedConnectionBytes = 512 << 10
-
-// isPipelineFull reports whether one of the connection's requests must complete before the next
-// request is read.
-func (c *conn) isPipelineFull() bool {
-	o := &c.server.options
-	requests := c.waiting.Load()
-	bytes := c.inFlightBytes.Load()
-	if requests >= int64(o.MaxPending) || bytes >= o.ConnectionBytes || c.pacedBytes.Load() >= maxPacedBytes {
-		return true
-	}
-
-	// More records would only wait for the disk, in the memory of every replica. The limit is per
-	// connection, so it neither delays low-rate clients nor starves any producer. It requires a
-	// pending response, because the end of the saturation does not wake the reader.
-	awaitsBulkWrite := requests > 0 && bytes >= saturatedConnectionBytes
-	return awaitsBulkWrite && o.DiskSaturated != nil && o.DiskSaturated()
 }
 
 // awaitRequest waits for the first byte of a request. The idle timeout does not apply while a
@@ -209,19 +166,15 @@ func (c *conn) readRequest() error {
 		return c.exchangeRawSASLToken()
 	}
 
-	grant, err := c.beginRequest()
-	if err != nil {
-		return err
-	}
-
+	grant := &requestGrant{budget: c.currentBudget(), tenant: c.tenant, onTooSlow: c.closeSlow}
 	h, err := c.readAndDispatch(grant)
 	if err != nil {
 		// No Pending was queued, so the writer will not release this request's memory.
-		c.server.backlogBudget.add(grant.tenant, -grant.reserved)
 		grant.release()
 		return err
 	}
 
+	c.lastKey = h.Key
 	c.trackAddOffsets(h.Key)
 	err = c.checkSession()
 	c.publishIdentity(h.ClientID)
@@ -230,9 +183,12 @@ func (c *conn) readRequest() error {
 
 // readAndDispatch reads a complete request frame and dispatches it.
 func (c *conn) readAndDispatch(grant *requestGrant) (h protocol.Header, err error) {
+	if err := c.beginRequest(grant); err != nil {
+		return h, err
+	}
+
 	frame, err := c.readFrame(grant)
 	c.lastRequestBytes = len(frame)
-	c.receiveDeadline.Store(0)
 	if err != nil {
 		if isConnectionError(err) {
 			return h, incompleteRequestError{err}
@@ -273,14 +229,14 @@ func (c *conn) readFrame(grant *requestGrant) ([]byte, error) {
 	r := progressReader{c: c, grant: grant}
 	limit := c.maxRequestBytes()
 	maxPreallocation := min(2*c.lastRequestBytes, maxPreallocatedBytes, limit)
-	if grant.size <= minPreallocatedBytes || grant.size > maxPreallocation {
-		return protocol.ReadFrame(r, limit, func(n int) error { return c.growGrant(grant, n) })
+	if grant.estimated || grant.size <= minPreallocatedBytes || grant.size > maxPreallocation {
+		return protocol.ReadFrame(r, limit, func(n int) error { return c.acquireMemory(grant, n) })
 	}
 
 	// Acquire the memory in two steps. needsSlot can reject a grant that holds no memory, so
 	// smaller requests could starve a single large acquisition.
 	for _, n := range []int{minPreallocatedBytes, grant.size - minPreallocatedBytes} {
-		if err := c.growGrant(grant, n); err != nil {
+		if err := c.acquireMemory(grant, n); err != nil {
 			return nil, err
 		}
 	}
@@ -291,50 +247,48 @@ func (c *conn) readFrame(grant *requestGrant) ([]byte, error) {
 	return frame[sizePrefixBytes:], nil
 }
 
-// beginRequest peeks at the next request's size and API key, and returns an empty grant for it.
-func (c *conn) beginRequest() (*requestGrant, error) {
+// beginRequest peeks at the next request's size and API key, and prepares its empty grant.
+func (c *conn) beginRequest(grant *requestGrant) error {
 	if err := c.setReadTimeout(c.server.options.StallTimeout); err != nil {
-		return nil, err
+		return err
 	}
 
-	grant := &requestGrant{budget: c.currentBudget(), tenant: c.tenant, onTooSlow: c.closeSlow}
 	head, err := c.in.Peek(sizePrefixBytes)
 	if err != nil {
-		return nil, wrapIncomplete(err)
+		return wrapIncomplete(err)
 	}
 
-	size := int32(binary.BigEndian.Uint32(head))
-	grant.size = int(size)
+	size := int(int32(binary.BigEndian.Uint32(head)))
+	grant.size = size
 
-	buffered := false
 	switch {
-	case int64(size) > int64(c.server.options.MaxRequestBytes):
+	case size > c.server.options.MaxRequestBytes:
 		if s := detectWrongProtocol(head); s != "" {
-			return nil, &wrongProtocolError{message: s}
+			return &wrongProtocolError{message: s}
 		}
 		// Otherwise, readFrame rejects the size.
-	case int(size) > c.maxRequestBytes():
-		return nil, authError{
+	case size > c.maxRequestBytes():
+		return authError{
 			fmt.Errorf("request too large before authentication: got %d bytes, maximum is %d",
 				size, c.maxRequestBytes()),
 		}
-	case size >= apiKeyBytes && size <= maxSmallRequestBytes:
-		head, err = c.in.Peek(sizePrefixBytes + apiKeyBytes)
+	case size >= apiKeyBytes:
+		key, err := c.peekKey()
 		if err != nil {
-			return nil, wrapIncomplete(err)
+			return err
 		}
-		key := int16(binary.BigEndian.Uint16(head[sizePrefixBytes:]))
-		grant.small = key != kmsg.Produce.Int16()
-		buffered = c.in.Buffered() >= sizePrefixBytes+int(size)
+
+		if !c.isDescription(key, size) {
+			grant.small = size <= maxSmallRequestBytes && key != kmsg.Produce
+		} else if err := c.reserveDescription(grant); err != nil {
+			return err
+		}
 	}
 
-	if err := c.reserveBacklog(grant); err != nil {
-		return nil, err
-	}
-	if !buffered { // a fully buffered request cannot be slow
+	if c.in.Buffered() < sizePrefixBytes+size { // a fully buffered request cannot be slow
 		grant.budget.beginReceive(grant)
 	}
-	return grant, nil
+	return nil
 }
 
 // wrapIncomplete wraps EOF and connection errors in an incompleteRequestError.
@@ -349,26 +303,12 @@ func wrapIncomplete(err error) error {
 }
 
 // acquireMemory adds n bytes to grant, blocking until they are available. It returns errStopped if
-// interrupted.
+// interrupted. An estimate already covers them.
 func (c *conn) acquireMemory(grant *requestGrant, n int) error {
-	acquired := grant.acquire(int64(n), c.closed, c.server.stopping, c.onMemoryWait)
-	if !acquired {
+	if !grant.estimated && !grant.acquire(int64(n), c.closed, c.server.stopping) {
 		return errStopped
 	}
 	return nil
-}
-
-// onMemoryWait is called periodically while the reader waits for request memory. The reader cannot detect
-// a disconnect then, and the connection's earlier requests may hold the memory. Completing a long poll
-// frees memory and probes the socket. If a response stays pending for StallTimeout, the connection is closed.
-func (c *conn) onMemoryWait(waited time.Duration) {
-	dueFor := c.expedite()
-	if min(dueFor, waited) > c.server.options.StallTimeout {
-		c.server.metrics.closedOnError.Add(1)
-		c.server.log.warn("closed client connection: a request stalled while request memory was exhausted",
-			"client", c.nc.RemoteAddr(), "listener", c.listener)
-		c.close()
-	}
 }
 
 // dispatch decodes a request, queues its Pending and calls the handler. On error, nothing is
@@ -382,15 +322,11 @@ func (c *conn) dispatch(h protocol.Header, rest []byte, grant *requestGrant, siz
 	p.tracer = c.server.options.Tracer
 	p.requestStart = c.requestStart
 	p.requestGrant = grant
-	p.responseGrant = responseGrant{
-		budget: c.server.responseBudget, tenant: grant.tenant, sequence: &c.sequence, index: c.queued,
-	}
+	p.responseGrant = responseGrant{budget: c.server.responseBudget, tenant: grant.tenant, pacer: &c.pacer}
 
-	// Only a request that follows all earlier responses indicates that the client has read them. A
-	// pipelined request says nothing about its read rate.
-	pipelined := c.queued != c.sequence.written.Load()
-	if !pipelined {
-		c.sequence.pacer.onNextRequest()
+	// Only a request that follows the previous response indicates that the client has read it.
+	if !c.sentAhead {
+		c.pacer.onNextRequest()
 	}
 	c.server.metrics.in.Add(uint64(size))
 
@@ -404,13 +340,12 @@ func (c *conn) dispatch(h protocol.Header, rest []byte, grant *requestGrant, siz
 	c.waiting.Add(1)
 	p.longPoll = c.server.options.Handler.IsLongPoll(h.Key.Int16())
 	if p.longPoll {
-		c.longPolls.Add(1)
-		p.due.ch = make(chan struct{})
+		p.due = make(chan struct{})
+		c.pollDue = p.due
+		c.polling.Store(true)
 	}
 
-	c.backlog.trackRequest(p, h.Key.Int16())
-	c.queued++
-	c.queue <- p // cannot block after awaitCapacity
+	c.queue <- p // cannot block after awaitTurn
 	if body != nil {
 		c.server.handle(c.newRequest(h, body), p)
 	}
@@ -457,7 +392,9 @@ func (c *conn) decodeWithinBudget(h protocol.Header, rest []byte, p *Pending) (k
 		return nil, fmt.Errorf("%w: arrays in %s request of %d bytes exceed the request memory limit",
 			protocol.ErrMalformed, h.Key.Name(), len(rest))
 	}
-	p.requestGrant.resize(int64(p.bytes + n))
+	if !p.requestGrant.estimated {
+		p.requestGrant.resize(int64(p.bytes + n))
+	}
 	return body, nil
 }
 

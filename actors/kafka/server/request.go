@@ -50,6 +50,9 @@ type Connection struct {
 // promptly. Work that waits for a commit, data or another node must continue asynchronously. The
 // handler must resolve p exactly once. As an exception, schema validation blocks for a bounded
 // time, because later requests must not overtake the batch (ADR 34).
+//
+// A request must take effect before it is resolved successfully. Consecutive Produce requests and
+// consecutive OffsetCommit requests overlap, so their handlers must keep them in order.
 type Handler interface {
 	Handle(r *Request, p *Pending)
 	// Supports reports whether the handler implements the given API key and version.
@@ -65,7 +68,7 @@ type Handler interface {
 // resolves it, and the writer sends and releases it.
 //
 // The response and the work of a request can end in either order. A Produce request can time out
-// while its records still await the disk, and a finished response can wait behind a long poll. The
+// while its records still await the disk, and a finished response can wait for its client. The
 // request's resources are therefore reference-counted: the connection holds one reference until the
 // response is written or discarded, and each Hold adds another. A large or queued request returns
 // its memory earlier, as soon as it has a response and no Hold is active (see chargeResponse).
@@ -86,15 +89,13 @@ type Pending struct {
 	holds          atomic.Int32  // references to the request memory, excluding the connection's
 	activeHolds    atomic.Int32  // Hold calls not yet released
 	paced          bool          // counted in conn.pacedBytes
-	longPoll       bool          // counted in conn.longPolls
+	longPoll       bool          // sets conn.polling until it is resolved
 	responseGrant  responseGrant // memory held in the response budget
 	releaseBuffers func()        // releases the buffers backing the response; may be nil
-	backlogBytes   int64         // response size, if it was queued after unsent responses
+	unsentBytes    int64         // counted in conn.unsentBytes
 	charged        atomic.Bool   // the response is accounted for, so the request memory may be released
 	sending        bool          // beginSend was called on requestGrant
-	reserved       atomic.Int64  // backlog bytes reserved until the response is built
-	mayBeLarge     bool          // counted as a potentially large response
-	due            dueSignal
+	due            chan struct{} // see Due
 
 	heldUntil  time.Time   // earliest send time; see Throttle
 	impairment *Impairment // set only in tests
@@ -122,8 +123,8 @@ func (p *Pending) Hold() (release func()) {
 
 // releaseHold ends one Hold.
 func (p *Pending) releaseHold() {
-	// Do not wait for the connection's reference, because the response may be queued behind a long
-	// poll.
+	// Do not wait for the connection's reference, because the response may be queued after a stalled
+	// request.
 	if p.activeHolds.Add(-1) == 0 && p.charged.Load() {
 		p.releaseRequestMemory()
 	}
@@ -202,7 +203,7 @@ func (p *Pending) resolve(response kmsg.Response, rejectErr error) {
 	}
 
 	if p.longPoll {
-		p.conn.longPolls.Add(-1)
+		p.conn.polling.Store(false)
 	}
 
 	p.response = response

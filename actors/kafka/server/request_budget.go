@@ -8,6 +8,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/internal/stall"
 	"github.com/troupe-mq/troupe/actors/monitoring/inflight"
 	"github.com/troupe-mq/troupe/protocol/fairshare"
+	"github.com/troupe-mq/troupe/storage/invariants"
 )
 
 // requestBudget limits the memory of requests on all connections. It covers requests that are being
@@ -59,15 +60,15 @@ const (
 type requestGrant struct {
 	budget    *requestBudget
 	tenant    fairshare.Tenant
-	size      int    // declared request size; 0 for handshake data
+	size      int    // declared request size or estimate; 0 for handshake data
+	estimated bool   // acquires size at once; see descriptions.go
 	small     bool   // may use the reserve
 	onTooSlow func() // closes the connection; called with the budget's mutex held
 
 	received atomic.Int64 // bytes received so far
 	lag      stall.Lag    // of the received bytes; owned by the reader
 
-	reserved      int64 // backlog bytes reserved for the response until the request is dispatched
-	blockedOnDisk bool  // the last attempt hit disk backpressure, so closing slow senders cannot help
+	blockedOnDisk bool // the last attempt hit disk backpressure, so closing slow senders cannot help
 
 	// Guarded by the budget's mutex.
 	bytes        int64
@@ -84,9 +85,8 @@ type requestGrant struct {
 }
 
 // acquire adds n bytes to the grant, blocking until they are available. It returns false if the
-// connection closes or the server stops first. It calls onWait with the elapsed time at every slow
-// sender check.
-func (g *requestGrant) acquire(n int64, closed, stopping <-chan struct{}, onWait func(time.Duration)) bool {
+// connection closes or the server stops first.
+func (g *requestGrant) acquire(n int64, closed, stopping <-chan struct{}) bool {
 	wait := g.tryAcquire(n)
 	if wait == nil {
 		return true
@@ -99,13 +99,12 @@ func (g *requestGrant) acquire(n int64, closed, stopping <-chan struct{}, onWait
 		tick = t.C
 	}
 
-	for start := time.Now(); wait != nil; wait = g.tryAcquire(n) {
+	for ; wait != nil; wait = g.tryAcquire(n) {
 		select {
 		case <-wait:
 		case <-tick:
 			if !g.blockedOnDisk {
 				g.budget.closeSlow(time.Now())
-				onWait(time.Since(start))
 			}
 		case <-closed:
 			return false
@@ -225,6 +224,32 @@ func (g *requestGrant) addLocked(n int64) {
 		g.budget.parkedUsage.Add(g.tenant, n)
 	}
 	g.budget.counters.Acquire(inflight.RequestBytes, n)
+
+	if invariants.Enabled() {
+		g.checkInvariantsLocked()
+	}
+}
+
+// checkInvariantsLocked panics if the accounting of g or its budget is inconsistent. The caller
+// must hold the budget's mutex.
+func (g *requestGrant) checkInvariantsLocked() {
+	b := g.budget
+	used := b.usage.Used(g.tenant)
+	if g.unsentBytes < 0 || g.unsentBytes > g.bytes || g.bytes > used {
+		invariants.Failf("request grant has %d bytes with %d unsent, and its tenant has %d", g.bytes, g.unsentBytes, used)
+	}
+
+	for _, part := range [...]*fairshare.Usage{&b.httpUsage, &b.smallUsage, &b.parkedUsage} {
+		if n := part.Used(g.tenant); n < 0 || n > used {
+			invariants.Failf("HTTP, small or parked requests have %d of their tenant's %d bytes", n, used)
+		}
+	}
+	if n := g.classState().unfinished; n < 0 || n > b.usage.Total() {
+		invariants.Failf("transfers of size class %d have %d of the budget's %d bytes", g.sizeClass(), n, b.usage.Total())
+	}
+	if first := b.overLimit.holder; first != nil && b.secondOverLimit.isHeldBy(first.tenant) {
+		invariants.Failf("tenant %v holds both over-limit slots", first.tenant)
+	}
 }
 
 // release returns the entire grant to the budget.

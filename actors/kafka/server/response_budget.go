@@ -11,12 +11,8 @@ import (
 // responseBudget limits the memory of unsent responses whose size the client controls.
 //
 // A response is granted at most a quarter of the free memory, so stalled clients cannot starve the
-// rest. A connection's responses are built in request order, each once the previous response is
-// being written. Responses queued after an unread response are therefore never built.
-//
-// Once usage exceeds the pacing threshold, a response is limited to the bytes that its client reads
-// in about a second, and must be written before the next is built. Otherwise a few slow readers
-// would hold the entire budget, twice as fast if they pipeline requests.
+// rest. Once usage exceeds the pacing threshold, a response is also limited to the bytes that its
+// client reads in about a second. Otherwise a few slow readers would hold the entire budget.
 type responseBudget struct {
 	limit    int64
 	counters *inflight.Counters
@@ -36,23 +32,12 @@ const (
 	pacingThresholdDivisor = 8
 )
 
-// responseSequence tracks a connection's progress in writing responses.
-type responseSequence struct {
-	written   atomic.Uint64 // number of responses written or being written
-	hasWaiter atomic.Bool   // a handler is waiting on advanced
-	pacer     responsePacer
-	// advanced is closed when written increases, and is nil without waiters. Guarded by
-	// responseBudget.mu.
-	advanced chan struct{}
-}
-
 // responseGrant is the memory that one response holds in the responseBudget.
 type responseGrant struct {
-	budget   *responseBudget // nil means unlimited
-	tenant   fairshare.Tenant
-	sequence *responseSequence
-	index    uint64 // position of the response in sequence
-	bytes    int64
+	budget *responseBudget // nil means unlimited
+	tenant fairshare.Tenant
+	pacer  *responsePacer // of the connection
+	bytes  int64
 }
 
 // reserve reserves memory for a response of up to want bytes and returns the granted size. If it
@@ -66,14 +51,9 @@ func (r *responseGrant) reserve(want int) (granted int, retry <-chan struct{}) {
 	budget.mu.Lock()
 	defer budget.mu.Unlock()
 
-	r.sequence.hasWaiter.Store(true)
-	if r.index != r.sequence.written.Load() { // store before load; see advanceSequence
-		return 0, ensureChannel(&r.sequence.advanced)
-	}
-
 	used := budget.usage.Load(r.tenant, budget.limit)
 	if used > budget.limit/pacingThresholdDivisor {
-		want = int(min(int64(want), r.sequence.pacer.maxResponseBytes(budget.limit)))
+		want = int(min(int64(want), r.pacer.maxResponseBytes(budget.limit)))
 	}
 
 	maxGrant := max((budget.limit-used)/4, 0)
@@ -83,28 +63,15 @@ func (r *responseGrant) reserve(want int) (granted int, retry <-chan struct{}) {
 	// Without any load, there is no release to wait for, so even the smallest budget admits one
 	// response.
 	if n < minGrant && used > 0 {
-		return 0, ensureChannel(&budget.freed)
+		if budget.freed == nil {
+			budget.freed = make(chan struct{})
+		}
+		return 0, budget.freed
 	}
 
 	n = max(n, responseCopies)
 	r.add(n)
 	return int(n / responseCopies), nil
-}
-
-// ensureChannel returns *c, allocating it first if it is nil.
-func ensureChannel(c *chan struct{}) <-chan struct{} {
-	if *c == nil {
-		*c = make(chan struct{})
-	}
-	return *c
-}
-
-// notifyWaiters closes and clears *c if it is not nil.
-func notifyWaiters(c *chan struct{}) {
-	if *c != nil {
-		close(*c)
-		*c = nil
-	}
 }
 
 // setUsed adjusts the grant to the actual response size and releases any excess. The size can
@@ -145,29 +112,6 @@ func (r *responseGrant) grow(bytes int) bool {
 	return true
 }
 
-// mustWriteBeforeNext reports whether the response must be written before the next is built. That
-// applies to a large response while other responses exceed the pacing threshold.
-func (r *responseGrant) mustWriteBeforeNext() bool {
-	isLarge := r.bytes >= minSampleBytes*responseCopies
-	return isLarge && r.budget.used.Load()-r.bytes > r.budget.limit/pacingThresholdDivisor
-}
-
-// advanceSequence marks the response as being written, which allows the next to be built.
-func (r *responseGrant) advanceSequence() {
-	// The flag spares the node-wide mutex for responses that do not call reserve. reserve sets the
-	// flag before loading written, and this function uses the opposite order. Either reserve sees
-	// the increment, or this call sees the flag and wakes the waiter.
-	r.sequence.written.Add(1)
-	if !r.sequence.hasWaiter.Load() {
-		return
-	}
-
-	r.budget.mu.Lock()
-	defer r.budget.mu.Unlock()
-	r.sequence.hasWaiter.Store(false)
-	notifyWaiters(&r.sequence.advanced)
-}
-
 // release frees the grant after the response is sent or discarded.
 func (r *responseGrant) release() {
 	if r.bytes != 0 {
@@ -181,8 +125,9 @@ func (r *responseGrant) add(n int64) {
 	r.budget.used.Add(n)
 	r.budget.usage.Add(r.tenant, n)
 	r.budget.counters.Acquire(inflight.ResponseBytes, n)
-	if n < 0 {
-		notifyWaiters(&r.budget.freed)
+	if n < 0 && r.budget.freed != nil {
+		close(r.budget.freed)
+		r.budget.freed = nil
 	}
 }
 
@@ -190,17 +135,10 @@ func (r *responseGrant) add(n int64) {
 func (b *responseBudget) isUnderPressure() bool { return b.used.Load() > b.limit/2 }
 
 // ReserveResponse reserves memory for a response of up to want bytes and returns the granted size.
-// It grants 0 if earlier responses are still pending or the budget is exhausted. The caller can
-// then try again after retry is closed, or respond without the large payload. It must be called
-// before Resolve.
+// It grants 0 if the budget is exhausted. The caller can then try again after retry is closed, or
+// respond without the large payload. It must be called before Resolve.
 func (p *Pending) ReserveResponse(want int) (granted int, retry <-chan struct{}) {
 	return p.responseGrant.reserve(want)
-}
-
-// IsNextResponse reports whether all earlier responses are written or being written. If so,
-// ReserveResponse fails only for lack of memory.
-func (p *Pending) IsNextResponse() bool {
-	return p.responseGrant.budget == nil || p.responseGrant.index == p.responseGrant.sequence.written.Load()
 }
 
 // SetResponseSize adjusts the reservation to the actual response size in bytes.

@@ -4,9 +4,9 @@ import (
 	"bytes"
 	"io"
 	"net"
-	"slices"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -43,6 +43,9 @@ func budgetedFetchHandler(want int) func(*Request, *Pending) {
 		}()
 	}
 }
+
+// activeWrites returns the number of connections that are writing a response.
+func (s *Server) activeWrites() int64 { return s.options.Counters.Read()["buffers"] }
 
 // Clients that do not read stay within the response budget and time out early. A reading client is
 // still served.
@@ -97,15 +100,7 @@ func TestSlowReadersDoNotStarveFastReader(t *testing.T) {
 			}
 		}()
 	}
-	polltest.Until(t, "half of the writers blocked", func() bool {
-		n := 0
-		for _, c := range s.openConns() {
-			if c.blocked.Load() {
-				n++
-			}
-		}
-		return n >= 10
-	})
+	polltest.Until(t, "half of the writers blocked", func() bool { return s.activeWrites() >= 10 })
 	quick := dial(t, address)
 	for i := range 10 {
 		quick.SetDeadline(time.Now().Add(polltest.LatencyBound(time.Second)))
@@ -116,34 +111,23 @@ func TestSlowReadersDoNotStarveFastReader(t *testing.T) {
 	}
 }
 
-// Under memory pressure, a pipelining client that does not read holds only one response.
-func TestResponseNotBuiltAheadUnderPressure(t *testing.T) {
-	const mib = 1 << 20
-	s, address, _ := startServer(t, Options{ResponseBytes: 512 * mib}, func(r *Request, p *Pending) {
-		if n, _ := p.ReserveResponse(mib); n > 0 && p.responseGrant.index == 0 {
-			p.SetResponseSize(32 * mib) // exceeds the socket buffers
-			p.Resolve(newFetchResponse(32 * mib))
-			return
+// Socket buffers accept the first responses quickly, even if the client reads none.
+func TestPacerIgnoresRequestsSentAhead(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := startPipeServer(t, Options{}, budgetedFetchHandler(32*mib))
+		others := responseGrant{budget: s.responseBudget}
+		others.add(s.responseBudget.limit / 4)
+		defer others.release()
+
+		c := s.dial()
+		c.send(bytes.Repeat(encode(kmsg.NewPtrFetchRequest(), 11, 1), 4))
+
+		for i := range 4 {
+			if _, response := c.receive(); len(response) > initialResponseBytes+kib {
+				t.Errorf("response %d: got %d bytes, want about %d", i, len(response), initialResponseBytes)
+			}
 		}
-		go func() {
-			defer p.Resolve(nil)
-			<-r.Connection.Closed
-		}()
 	})
-	others := responseGrant{budget: s.responseBudget, sequence: &responseSequence{}}
-	others.setUsed(64 * mib)
-	defer others.release()
-	stalled := dial(t, address)
-	stalled.send(bytes.Repeat(encode(kmsg.NewPtrFetchRequest(), 11, 1), 2))
-	polltest.Until(t, "first write blocked", func() bool {
-		return len(s.openConns()) == 1 && s.openConns()[0].blocked.Load()
-	})
-	written := &s.openConns()[0].sequence.written
-	if written.Load() != 0 {
-		t.Fatal("sequence advanced before the first response was read")
-	}
-	stalled.receive()
-	polltest.Until(t, "sequence advanced", func() bool { return written.Load() == 1 })
 }
 
 // Under memory pressure, grants grow for a fast reader and shrink for a slow reader.
@@ -151,9 +135,9 @@ func TestResponseSizeFollowsReadRate(t *testing.T) {
 	const mib = 1 << 20
 	a := &responseBudget{limit: 512 * mib}
 	(&responseGrant{budget: a}).add(a.limit / 4)
-	sequence := &responseSequence{}
+	pacer := &responsePacer{}
 	granted := func() int {
-		r := responseGrant{budget: a, sequence: sequence, index: sequence.written.Load()}
+		r := responseGrant{budget: a, pacer: pacer}
 		defer r.release()
 		n, _ := r.reserve(32 * mib)
 		return n
@@ -163,27 +147,27 @@ func TestResponseSizeFollowsReadRate(t *testing.T) {
 		if n != want*mib {
 			t.Errorf("got a grant of %d bytes, want %d MiB", n, want)
 		}
-		sequence.pacer.beginWrite(n)
-		sequence.pacer.endWrite(n)
-		sequence.pacer.onNextRequest()
+		pacer.beginWrite(n)
+		pacer.endWrite(n)
+		pacer.onNextRequest()
 	}
-	sequence.pacer.beginWrite(32 * mib)
-	sequence.pacer.since.Add(-int64(16 * time.Second))
-	sequence.pacer.endWrite(32 * mib)
-	sequence.pacer.onNextRequest()
+	pacer.beginWrite(32 * mib)
+	pacer.since.Add(-int64(16 * time.Second))
+	pacer.endWrite(32 * mib)
+	pacer.onNextRequest()
 	if n := granted(); n > 2*mib || n < mib {
 		t.Errorf("after a 16 s write: got a grant of %d bytes, want 1-2 MiB", n)
 	}
-	sequence.pacer.beginWrite(mib)
-	sequence.pacer.since.Add(-int64(20 * time.Second))
-	sequence.pacer.endWrite(mib)
-	sequence.pacer.onNextRequest()
+	pacer.beginWrite(mib)
+	pacer.since.Add(-int64(20 * time.Second))
+	pacer.endWrite(mib)
+	pacer.onNextRequest()
 	n := granted()
 	for range 20 {
 		n -= n % 16300 // whole batches
-		sequence.pacer.beginWrite(n + 100)
-		sequence.pacer.endWrite(n + 100)
-		sequence.pacer.onNextRequest()
+		pacer.beginWrite(n + 100)
+		pacer.endWrite(n + 100)
+		pacer.onNextRequest()
 		n = granted()
 	}
 	if n != 32*mib {
@@ -202,31 +186,16 @@ func TestPacerIgnoresSmallFirstResponse(t *testing.T) {
 	}
 }
 
-// Pipelined requests receive their grants sequentially.
-func TestResponsesBuiltInRequestOrder(t *testing.T) {
-	a := &responseBudget{limit: 800 << 20}
-	sequence := &responseSequence{}
-	first, second :=
-		responseGrant{budget: a, sequence: sequence}, responseGrant{budget: a, sequence: sequence, index: 1}
-	if n, _ := first.reserve(1 << 30); n != 100<<20 {
+func TestResponseGrantLimitedToQuarterOfFreeMemory(t *testing.T) {
+	budget := &responseBudget{limit: 800 * mib}
+	first := responseGrant{budget: budget, pacer: &responsePacer{}}
+	other := responseGrant{budget: budget, pacer: &responsePacer{}}
+
+	if n, _ := first.reserve(1 << 30); n != 100*mib {
 		t.Errorf("got a first grant of %d bytes, want an eighth of the budget (a quarter for two copies)", n)
 	}
-	n, retry := second.reserve(1 << 20)
-	if n != 0 {
-		t.Errorf("got a second grant of %d bytes, want 0", n)
-	}
-	other := responseGrant{budget: a, sequence: &responseSequence{}}
-	if n, _ := other.reserve(1 << 20); n != 1<<20 {
+	if n, _ := other.reserve(mib); n != mib {
 		t.Errorf("other connection: got %d bytes, want 1 MiB", n)
-	}
-	first.advanceSequence()
-	select {
-	case <-retry:
-	default:
-		t.Error("waiter not notified when the sequence advanced")
-	}
-	if n, _ := second.reserve(1 << 20); n != 1<<20 {
-		t.Errorf("retry: got %d bytes, want 1 MiB", n)
 	}
 }
 
@@ -234,7 +203,7 @@ func TestResponsesBuiltInRequestOrder(t *testing.T) {
 func TestResponseBudgetAlwaysAdmitsOneResponse(t *testing.T) {
 	a := &responseBudget{limit: 1}
 	one, other :=
-		responseGrant{budget: a, sequence: &responseSequence{}}, responseGrant{budget: a, sequence: &responseSequence{}}
+		responseGrant{budget: a, pacer: &responsePacer{}}, responseGrant{budget: a, pacer: &responsePacer{}}
 	if n, _ := one.reserve(1 << 20); n == 0 {
 		t.Error("got no grant from an unused budget")
 	}
@@ -257,30 +226,25 @@ func TestResponseBudgetAlwaysAdmitsOneResponse(t *testing.T) {
 
 // Requests stay in the socket while the client does not read its response.
 func TestReaderPausesWhileWriteBlocked(t *testing.T) {
-	calls := make(chan *Pending, 100)
-	s, address, _ := startServer(t, Options{}, func(_ *Request, p *Pending) { calls <- p })
-	c := dial(t, address)
-	c.send(encode(kmsg.NewPtrFetchRequest(), 11, 1))
-	large := newFetchResponse(24 << 20) // exceeds the socket buffers
-	large.SetVersion(11)
-	(<-calls).Resolve(large)
-	polltest.Until(t, "write blocked", func() bool { return s.openConns()[0].blocked.Load() })
-	const more = 10
-	for range more {
-		c.send(encode(kmsg.NewPtrFetchRequest(), 11, 2))
-	}
-	time.Sleep(100 * time.Millisecond) //nolint:forbidigo // allows time for an unwanted read
-	// The reader may already have been waiting for a request when the write began.
-	if n := len(calls); n > 1 {
-		t.Errorf("got %d requests, want at most 1", n)
-	}
-	c.receive()
-	for range more {
-		small := newFetchResponse(1)
-		small.SetVersion(11)
-		(<-calls).Resolve(small)
-		c.receive()
-	}
+	synctest.Test(t, func(t *testing.T) {
+		const requests = 10
+		var handled atomic.Int32
+		s := startPipeServer(t, Options{}, func(r *Request, p *Pending) {
+			handled.Add(1)
+			echo(r, p)
+		})
+
+		c := s.dial()
+		c.send(bytes.Repeat(encode(kmsg.NewPtrFetchRequest(), 11, 1), requests))
+
+		for read := range int32(requests) {
+			synctest.Wait()
+			if got := handled.Load(); got != read+1 {
+				t.Fatalf("after reading %d responses: got %d handled requests, want %d", read, got, read+1)
+			}
+			c.receive()
+		}
+	})
 }
 
 // newPooledResponse returns a response whose records are zeroed on release.
@@ -329,7 +293,7 @@ func TestRecordBuffersReleasedOnDisconnect(t *testing.T) {
 	for range 3 {
 		c.send(encode(kmsg.NewPtrFetchRequest(), 11, 1))
 	}
-	polltest.Until(t, "write blocked", func() bool { return len(s.openConns()) > 0 && s.openConns()[0].blocked.Load() })
+	polltest.Until(t, "write blocked", func() bool { return s.activeWrites() > 0 })
 	c.Close()
 	polltest.Until(t, "connection closed", func() bool { return s.Connections() == 0 })
 	polltest.Until(t, "all buffers released", func() bool { return released.Load() == made.Load() })
@@ -347,10 +311,7 @@ func TestStalledReadersDoNotStarveFastReader(t *testing.T) {
 		c.Conn.(*net.TCPConn).SetReadBuffer(16 << 10)
 		c.send(bytes.Repeat(fetch, 200))
 	}
-	polltest.Until(t, "all writers blocked", func() bool {
-		open := s.openConns()
-		return len(open) == stalled && !slices.ContainsFunc(open, func(c *conn) bool { return !c.blocked.Load() })
-	})
+	polltest.Until(t, "all writers blocked", func() bool { return s.activeWrites() == stalled })
 	quick := dial(t, address)
 	for i := range 10 {
 		quick.send(fetch)

@@ -40,7 +40,7 @@ func (s *Server) closeRevoked() {
 		}
 
 		scans := c.revocationScans.Add(1)
-		if c.waiting.Load() == 0 || c.hasOnlyLongPolls() || scans > maxRevocationScans {
+		if c.waiting.Load() == 0 || c.polling.Load() || scans > maxRevocationScans {
 			c.logRevocation(err)
 			c.close()
 		}

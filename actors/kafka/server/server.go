@@ -45,6 +45,7 @@ type Options struct {
 	// request. The default is 32 MiB.
 	ConnectionBytes int64
 	// ResponseBytes limits the memory of fetched records not yet sent. The default is 512 MiB.
+	// Descriptions of cluster state can take half as much again.
 	ResponseBytes      int64
 	MaxPending         int // maximum pending responses per connection; default 256
 	MaxConnections     int // default 100,000
@@ -69,11 +70,11 @@ type Options struct {
 	// MinIdleTime is the idle time after which a connection can be evicted at the connection limit.
 	// The default is 1 second.
 	MinIdleTime time.Duration
-	// StallTimeout limits the time without progress while reading a request, writing a response or
-	// waiting for a response that has paused the reader. The default is 30 seconds.
+	// StallTimeout limits the time without progress while reading a request or writing a response.
+	// The default is 30 seconds.
 	StallTimeout time.Duration
-	// PressureTimeout replaces StallTimeout for writes while the response or backlog budget is
-	// mostly used. The default is 5 seconds.
+	// PressureTimeout replaces StallTimeout for writes while the response budget is mostly used. The
+	// default is 5 seconds.
 	PressureTimeout time.Duration
 	// SlowCheckInterval is the time that a request waits for memory between checks that close slow
 	// senders. The default is 500 ms.
@@ -188,18 +189,18 @@ type Server struct {
 	wrongProtocolLog *limitedLog // logs clients that use the wrong protocol
 	budget           *requestBudget
 	// preauthBudget limits the request memory of unauthenticated connections.
-	preauthBudget  *requestBudget
-	preauthConns   *preauth.Limiter[*conn]
-	handshakes     *preauth.FairSemaphore // limits concurrent TLS handshake work
-	responseBudget *responseBudget
-	backlogBudget  backlogBudget
-	httpMemory     HTTPMemory
-	metrics        serverMetrics
-	listeners      []net.Listener
-	connectionRate *rate.Limiter  // shared by all listeners
-	lastConnID     atomic.Uint64  // most recently assigned connection ID
-	stopping       chan struct{}  // closed when no more requests are read
-	running        sync.WaitGroup // acceptors, readers and writers
+	preauthBudget     *requestBudget
+	preauthConns      *preauth.Limiter[*conn]
+	handshakes        *preauth.FairSemaphore // limits concurrent TLS handshake work
+	responseBudget    *responseBudget
+	descriptionBudget *requestBudget // see descriptions.go
+	httpMemory        HTTPMemory
+	metrics           serverMetrics
+	listeners         []net.Listener
+	connectionRate    *rate.Limiter  // shared by all listeners
+	lastConnID        atomic.Uint64  // most recently assigned connection ID
+	stopping          chan struct{}  // closed when no more requests are read
+	running           sync.WaitGroup // acceptors, readers and writers
 	// orphans tracks the cleanup of requests whose connection has closed. It ends when the handlers
 	// finish, and Close does not wait for it.
 	orphans sync.WaitGroup
@@ -236,8 +237,12 @@ func Listen(o Options) (*Server, error) {
 			diskBacklogged:    o.DiskBacklogged,
 			counters:          o.Counters,
 		},
-		preauthConns:  preauth.NewLimiter[*conn](min(o.MaxUnauthenticated, o.MaxConnections)),
-		backlogBudget: backlogBudget{limit: o.ResponseBytes / backlogDivisor},
+		preauthConns: preauth.NewLimiter[*conn](min(o.MaxUnauthenticated, o.MaxConnections)),
+		descriptionBudget: &requestBudget{
+			limit:             o.ResponseBytes / descriptionDivisor,
+			slowCheckInterval: o.SlowCheckInterval,
+			counters:          o.Counters,
+		},
 	}
 	s.handshakes = preauth.NewFairSemaphore(preauth.HalfCPUs())
 	s.preauthBudget = &requestBudget{
@@ -424,7 +429,7 @@ func (s *Server) isStopping() bool {
 }
 
 // Close stops accepting and reading, waits up to CloseGrace for pending responses and closes all
-// connections. Connections with only long polls close immediately. No request is dispatched after
+// connections. Connections in a long poll close immediately. No request is dispatched after
 // Close returns. Outstanding requests may still be resolved, and their responses are discarded.
 func (s *Server) Close() error {
 	var errs []error
@@ -445,7 +450,7 @@ func (s *Server) Close() error {
 	s.mu.Unlock()
 
 	for _, c := range s.openConns() {
-		if c.hasOnlyLongPolls() {
+		if c.polling.Load() {
 			c.close()
 		}
 	}

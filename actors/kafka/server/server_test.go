@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"net"
 	"os"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -171,15 +172,15 @@ func TestResponsesSentInRequestOrder(t *testing.T) {
 	_, address, _ := startServer(t, Options{}, func(_ *Request, p *Pending) { all <- p })
 	c := dial(t, address)
 	for i := range int32(n) {
-		c.send(encode(kmsg.NewPtrHeartbeatRequest(), 4, i))
+		c.send(encode(kmsg.NewPtrProduceRequest(), 9, i))
 	}
 	var pending []*Pending
 	for range n {
 		pending = append(pending, <-all)
 	}
 	for i := n - 1; i >= 0; i-- {
-		r := kmsg.NewPtrHeartbeatResponse()
-		r.Version = 4
+		r := kmsg.NewPtrProduceResponse()
+		r.Version = 9
 		pending[i].Resolve(r)
 	}
 	for i := range int32(n) {
@@ -368,11 +369,10 @@ func TestIdleTimeoutAfterAddOffsetsToTxn(t *testing.T) {
 
 		// The next request restores the ordinary timeout.
 		active := dial(t, address)
-		active.send(addOffsets)
+		active.send(slices.Concat(addOffsets, encode(kmsg.NewPtrEndTxnRequest(), 3, 2)))
 		first := polltest.Receive(t, "AddOffsetsToTxn", pending)
-		active.send(encode(kmsg.NewPtrEndTxnRequest(), 3, 2))
-		second := polltest.Receive(t, "EndTxn", pending)
 		first.Resolve(kmsg.NewPtrAddOffsetsToTxnResponse())
+		second := polltest.Receive(t, "EndTxn", pending)
 		second.Resolve(kmsg.NewPtrEndTxnResponse())
 		active.receive()
 		active.receive()
@@ -385,11 +385,10 @@ func TestIdleTimeoutAfterAddOffsetsToTxn(t *testing.T) {
 
 		// AddPartitionsToTxn does not restore it.
 		registering := dial(t, address)
-		registering.send(addOffsets)
+		registering.send(slices.Concat(addOffsets, encode(kmsg.NewPtrAddPartitionsToTxnRequest(), 3, 2)))
 		first = polltest.Receive(t, "AddOffsetsToTxn", pending)
-		registering.send(encode(kmsg.NewPtrAddPartitionsToTxnRequest(), 3, 2))
-		second = polltest.Receive(t, "AddPartitionsToTxn", pending)
 		first.Resolve(kmsg.NewPtrAddOffsetsToTxnResponse())
+		second = polltest.Receive(t, "AddPartitionsToTxn", pending)
 		second.Resolve(kmsg.NewPtrAddPartitionsToTxnResponse())
 		registering.awaitClose()
 

@@ -19,14 +19,13 @@ func TestCloseDoesNotWaitForLongPolls(t *testing.T) {
 	both.send(encodeProduce(10))
 	produce := <-pending
 	both.send(encode(kmsg.NewPtrFetchRequest(), 11, 2))
-	third := <-pending
 	closed := make(chan error, 1)
 	go func() { closed <- s.Close() }()
 	poll.awaitClose()
 	response := kmsg.NewPtrProduceResponse()
 	response.Version = 9
 	produce.Resolve(response)
-	both.receive() // then only the poll is left
+	both.receive() // the second poll has not started
 	both.awaitClose()
 	select {
 	case err := <-closed:
@@ -37,5 +36,4 @@ func TestCloseDoesNotWaitForLongPolls(t *testing.T) {
 		t.Error("Close blocked on long polls")
 	}
 	never.Resolve(nil)
-	third.Resolve(nil)
 }

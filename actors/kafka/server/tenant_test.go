@@ -1,8 +1,10 @@
 package server
 
 import (
+	"bytes"
 	"encoding/binary"
 	"io"
+	"strings"
 	"testing"
 	"time"
 
@@ -56,17 +58,15 @@ func waitInFetch(r *Request, p *Pending) {
 	}()
 }
 
-// exhaustRequestMemory pipelines enough fetches to block the reader of c.
+// exhaustRequestMemory sends a fetch that exceeds the request budget, and another that pauses the
+// reader of c.
 func exhaustRequestMemory(s *Server, c client) {
-	var requests []byte
-	for int64(len(requests)) < 2*s.budget.limit {
-		requests = append(requests, encode(kmsg.NewPtrFetchRequest(), 4, 1)...)
-	}
-	c.send(requests)
+	fetch := encode(&kmsg.FetchRequest{Rack: strings.Repeat("r", int(s.budget.limit))}, 11, 1)
+	c.send(bytes.Repeat(fetch, 2))
 }
 
 func TestTenantIsolationRequestMemory(t *testing.T) {
-	s, connect := startTenantServer(t, Options{InFlightBytes: 4 << 10, SlowCheckInterval: time.Hour})
+	s, connect := startTenantServer(t, Options{InFlightBytes: 2 << 10, SlowCheckInterval: time.Hour})
 	exhaustRequestMemory(s, connect("mallory"))
 	polltest.Until(t, "request memory exhausted", func() bool { return s.budget.inUse() > s.budget.limit })
 	for _, user := range []string{"alice", "admin"} {
@@ -77,9 +77,7 @@ func TestTenantIsolationRequestMemory(t *testing.T) {
 }
 
 func TestDisconnectReleasesExhaustedRequestMemory(t *testing.T) {
-	s, address, _ := startServer(t, Options{
-		InFlightBytes: 1 << 9, SlowCheckInterval: 5 * time.Millisecond, StallTimeout: 200 * time.Millisecond,
-	}, waitInFetch)
+	s, address, _ := startServer(t, Options{InFlightBytes: 1 << 9}, waitUntilDue)
 	c := dial(t, address)
 	exhaustRequestMemory(s, c)
 	c.Close()
@@ -111,7 +109,7 @@ func TestTenantIsolationResponseMemory(t *testing.T) {
 	b := &responseBudget{limit: 64 << 20}
 	for _, tenant := range testTenants {
 		newGrant := func() *responseGrant {
-			return &responseGrant{budget: b, tenant: tenant, sequence: &responseSequence{}}
+			return &responseGrant{budget: b, tenant: tenant, pacer: &responsePacer{}}
 		}
 		if !newGrant().grow(256 << 10) {
 			t.Errorf("tenant %v cannot build a large response", tenant)
@@ -121,15 +119,6 @@ func TestTenantIsolationResponseMemory(t *testing.T) {
 		}
 		if n := b.usage.Used(tenant); n < b.limit/20 {
 			t.Errorf("tenant %v reserved %d bytes, want at least %d", tenant, n, b.limit/20)
-		}
-	}
-}
-
-func TestTenantIsolationQueuedResponses(t *testing.T) {
-	b := &backlogBudget{limit: 1600}
-	for i, n := range []int64{1600, 200, 100} {
-		if tenant := testTenants[i]; !b.reserve(tenant, 0) || !b.reserve(tenant, n) || b.reserve(tenant, 0) {
-			t.Errorf("limit of tenant %v is not %d bytes", tenant, n)
 		}
 	}
 }

@@ -8,42 +8,40 @@ import "github.com/troupe-mq/troupe/protocol"
 // size classes overtake it, and its connection is closed if it blocks other requests for too long.
 //
 // The grant never grows for a response that describes more than the request names, such as the
-// configurations of its topics. That memory is already allocated, so the charge would limit nothing,
-// but a few healthy clients on slow links would block all requests of their principal.
+// metadata of its topics. That memory is already allocated, so the charge would limit nothing, but a
+// few healthy clients on slow links would block all requests of their principal.
 
-// minUnsentBytes is the size from which a response retains request memory. A smaller response counts
-// among the buffers of its connection.
-const minUnsentBytes = 64 << 10
+// maxUnchargedBytes is the size from which the finished responses of a connection retain request
+// memory and pause its reader. Below it, they count among the buffers of the connection.
+const maxUnchargedBytes = 64 << 10
 
-// chargeResponse charges a resolved response to the budget that covers its wait, and releases the
-// memory of the request. The client would otherwise decide how long that memory is held.
+// chargeResponse accounts for a resolved response, and releases the rest of the request's memory.
+// The client would otherwise decide how long that memory is held.
 func (p *Pending) chargeResponse() {
-	if p.conn == nil {
+	if p.conn == nil || p.requestGrant.estimated { // see replaceEstimate
 		return
 	}
 
-	// A tiny request holds too little memory to matter, and so does its echo.
+	// A tiny request holds too little memory to matter, and so does its echo, unless a pipeline
+	// accumulates them.
 	isTiny := p.bytes <= maxUnaccountedBodyBytes
-	isQueued := p.responseGrant.index != p.conn.sequence.written.Load()
-	switch {
-	case isQueued:
-		p.addToBacklog()
-		p.responseGrant.release() // memory from GrowResponse is now charged to the backlog
-	case !isTiny:
-		if n := p.unchargedResponseBytes(); n >= minUnsentBytes {
-			p.sending = true
-			p.requestGrant.beginSend(n)
-		}
+	if isTiny && p.conn.waiting.Load() <= 1 {
+		return
 	}
 
-	if n := p.unreserve(); n != 0 {
-		p.conn.server.backlogBudget.add(p.requestGrant.tenant, -n)
+	p.unsentBytes = max(p.unchargedResponseBytes(), 0)
+	if p.conn.unsentBytes.Add(p.unsentBytes) >= maxUnchargedBytes {
+		p.retainUntilSent(p.unsentBytes)
 	}
 
 	p.charged.Store(true) // store before loading activeHolds; releaseHold uses the opposite order
-	if isQueued || !isTiny {
-		p.releaseRequestMemory()
-	}
+	p.releaseRequestMemory()
+}
+
+// retainUntilSent keeps up to n bytes of the request's memory for its response.
+func (p *Pending) retainUntilSent(n int64) {
+	p.sending = true
+	p.requestGrant.beginSend(n)
 }
 
 // unchargedResponseBytes estimates the memory of p's response that the response budget does not
@@ -71,13 +69,6 @@ func (g *requestGrant) beginSend(n int64) {
 		b.beginTransferLocked(g)
 		b.wakeWaiters() // smaller requests can overtake g now
 	}
-}
-
-// heldBytes returns the current size of the grant.
-func (g *requestGrant) heldBytes() int64 {
-	g.budget.mu.Lock()
-	defer g.budget.mu.Unlock()
-	return g.bytes
 }
 
 // endSend records that the response is sent or discarded. It does not release memory.

@@ -2,13 +2,12 @@ package server
 
 import (
 	"io"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"github.com/troupe-mq/troupe/protocol"
 )
 
 // startPipeServer returns a server for in-memory connections, which have no socket buffers. It must
@@ -22,6 +21,18 @@ func startPipeServer(t *testing.T, o Options, handle func(*Request, *Pending)) p
 
 	t.Cleanup(func() { server.Close() })
 	return pipeServer{server, t}
+}
+
+// newLargeResponse returns a Metadata response of about the given size.
+func newLargeResponse(bytes int) kmsg.Response {
+	r := kmsg.NewPtrMetadataResponse()
+	r.Version = 9
+	for range bytes / 1000 {
+		name, topic := strings.Repeat("x", 1000), kmsg.NewMetadataResponseTopic()
+		topic.Topic = &name
+		r.Topics = append(r.Topics, topic)
+	}
+	return r
 }
 
 // discardResponse reads one response at the given rate, and returns the error that ended the read.
@@ -132,53 +143,66 @@ func TestSlowReaderClosedAfterBlockingRequests(t *testing.T) {
 	})
 }
 
-// All connections are admitted while the backlog is empty, and complete their requests afterward.
-func TestBacklogBoundedForEchoedRequests(t *testing.T) {
-	const responseBytes = 2 * mib
+// startStalledPipeline returns a server that passes every request to the returned channel, and a
+// client whose first Produce request has no response.
+func startStalledPipeline(t *testing.T, o Options) (pipeServer, client, chan *Pending) {
+	pending := make(chan *Pending, 256)
+	s := startPipeServer(t, o, func(_ *Request, p *Pending) { pending <- p })
 
-	// With a limit of 4 MiB, the fourth response raises the backlog above twice the limit.
+	c := s.dial()
+	c.send(produceRequest(100))
+	first := <-pending
+	t.Cleanup(func() { first.Resolve(nil) })
+	return s, c, pending
+}
+
+func TestQueuedResponsesPauseReader(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const responseBytes = 20_000
+		_, c, pending := startStalledPipeline(t, Options{})
+
+		handled := 0
+		for ; handled < 100; handled++ {
+			c.send(produceRequest(100))
+			synctest.Wait()
+			if len(pending) == 0 {
+				break
+			}
+			(<-pending).Resolve(newLargeResponse(responseBytes))
+		}
+
+		if limit := maxUnchargedBytes/responseBytes + 1; handled == 0 || handled > limit {
+			t.Errorf("queued responses: got %d, want 1 to %d", handled, limit)
+		}
+	})
+}
+
+// All requests are admitted before the first response exists, so the reader's pause cannot bound them.
+func TestQueuedResponsesRetainOnlyTheirOwnMemory(t *testing.T) {
+	const requests, requestBytes = 20, 512 * kib
+
 	tests := []struct {
-		name         string
-		requestBytes int
-		wantQueued   int64
+		name               string
+		responseBytes      int
+		minUsage, maxUsage int64
 	}{
-		{name: "responses echo their requests", requestBytes: responseBytes, wantQueued: 4},
-		{name: "responses describe the cluster", requestBytes: 128 * kib, wantQueued: 10},
+		{name: "small responses", responseBytes: 0, minUsage: 0, maxUsage: kib},
+		{name: "echoes", responseBytes: 50 * kib, minUsage: (requests - 1) * 50 * kib, maxUsage: requests * 64 * kib},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				response := newLargeResponse(responseBytes)
-				s := startPipeServer(t, Options{ResponseBytes: 16 * mib}, func(r *Request, p *Pending) {
-					if _, isLongPoll := r.Body.(*kmsg.FetchRequest); !isLongPoll {
-						p.Resolve(response)
-						return
-					}
-					go func() {
-						<-r.Connection.Closed
-						p.Resolve(nil)
-					}()
-				})
-
-				const headBytes = sizePrefixBytes + apiKeyBytes
-				request := produceRequest(test.requestBytes)
-				var clients []client
-				for range 10 {
-					c := s.dial()
-					c.send(longPollRequest(time.Hour))
-					c.send(request[:headBytes])
-					clients = append(clients, c)
-				}
-				synctest.Wait()
-
-				for _, c := range clients {
-					c.send(request[headBytes:])
-					synctest.Wait()
+				s, c, pending := startStalledPipeline(t, Options{})
+				for range requests {
+					c.send(produceRequest(requestBytes))
 				}
 
-				queued := s.backlogBudget.bytes.Load() / int64(protocol.ResponseMemoryBytes(response))
-				if queued != test.wantQueued {
-					t.Errorf("queued responses: got %d, want %d", queued, test.wantQueued)
+				for range requests {
+					(<-pending).Resolve(newLargeResponse(test.responseBytes))
+				}
+
+				if got := s.budget.inUse(); got < test.minUsage || got > test.maxUsage {
+					t.Errorf("request memory: got %d bytes, want %d to %d", got, test.minUsage, test.maxUsage)
 				}
 			})
 		})

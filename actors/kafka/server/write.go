@@ -106,9 +106,8 @@ type writer struct {
 	out         protocol.ResponseBuffer
 	bufferInUse bool // the buffer is counted in inflight.Buffers
 	// buffers and chunk are scratch slices reused by send.
-	buffers, chunk    net.Buffers
-	sent              []*Pending     // requests whose responses are in out
-	advanceAfterFlush *responseGrant // grant of the last buffered response, if the next must wait for the flush
+	buffers, chunk net.Buffers
+	sent           []*Pending // requests whose responses are in out
 }
 
 // writeResponses writes responses in order until the queue ends or the connection closes.
@@ -129,11 +128,6 @@ func (w *writer) writeResponses() error {
 			return err
 		}
 
-		if p.responseGrant.mustWriteBeforeNext() {
-			w.advanceAfterFlush = &p.responseGrant
-		} else {
-			p.responseGrant.advanceSequence()
-		}
 		w.sent = append(w.sent, p)
 
 		if p.rejectErr != nil {
@@ -157,7 +151,7 @@ func (w *writer) writeResponses() error {
 			return nil
 		}
 
-		if w.out.Len() >= flushBytes || w.advanceAfterFlush != nil {
+		if w.out.Len() >= flushBytes {
 			if err := w.flush(); err != nil {
 				return err
 			}
@@ -176,6 +170,9 @@ func (w *writer) encode(p *Pending) {
 
 	w.setBufferInUse(true)
 	w.out.Append(p.correlationID, p.response)
+	if p.requestGrant.estimated {
+		p.replaceEstimate(int64(cap(w.out.Buf))) // a description does not share the buffer
+	}
 
 	p.code = firstErrorCode(p.response)
 	p.encoded = true
@@ -214,8 +211,6 @@ func (w *writer) await(p *Pending) error {
 		return err
 	}
 
-	w.c.setHead(p)
-	defer w.c.head.Store(nil)
 	select {
 	case <-p.ready:
 		return nil
@@ -227,16 +222,9 @@ func (w *writer) await(p *Pending) error {
 // flush writes the buffered responses and releases their requests.
 func (w *writer) flush() error {
 	n := w.out.Len()
-	w.c.blocked.Store(n > 0)
-	w.c.sequence.pacer.beginWrite(n)
+	w.c.pacer.beginWrite(n)
 	err := w.send()
-	w.c.sequence.pacer.endWrite(n)
-
-	if w.advanceAfterFlush != nil { // before unblocking the reader, or its next request would count as pipelined
-		w.advanceAfterFlush.advanceSequence()
-		w.advanceAfterFlush = nil
-	}
-	w.c.blocked.Store(false)
+	w.c.pacer.endWrite(n)
 
 	w.resetBuffer()
 	if err == nil {
@@ -342,8 +330,7 @@ func (w *writer) setBufferInUse(inUse bool) {
 // pressure.
 func (c *conn) writeTimeout() time.Duration {
 	s := c.server
-	holdsScarceBacklog := s.backlogBudget.isUnderPressure() && c.backlog.bytes.Load() > 0
-	if s.responseBudget.isUnderPressure() || holdsScarceBacklog {
+	if s.responseBudget.isUnderPressure() {
 		return s.options.PressureTimeout
 	}
 	return s.options.StallTimeout
