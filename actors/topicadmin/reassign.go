@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/troupe-mq/troupe/protocol"
+	"github.com/troupe-mq/troupe/protocol/configdef"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
@@ -70,7 +71,7 @@ func tryReassignment(ctx context.Context, c Cluster, r Reassignment) error {
 	if err := validateReassignment(p, nodes, r.AllowResize); err != nil {
 		return err
 	}
-	if err := replicationFactor.check(c, r.Topic, int64(len(p.OriginalVoters())), int64(len(nodes))); err != nil {
+	if err := checkVoterCount(c, p, len(nodes)); err != nil {
 		return err
 	}
 	added := len(p.TargetsForVoters(nodes)) - len(p.Replicas)
@@ -87,6 +88,25 @@ func tryReassignment(ctx context.Context, c Cluster, r Reassignment) error {
 			Pin:              true,
 		},
 	}))
+}
+
+// checkVoterCount returns an error if the cluster's settings do not allow changing p to the given
+// number of voters.
+func checkVoterCount(c Cluster, p *metadata.Partition, voters int) error {
+	original := len(p.OriginalVoters())
+	if err := replicationFactor.check(c, p.Topic, int64(original), int64(voters)); err != nil {
+		return err
+	}
+
+	// A tool that declared two replicas reads back the raised factor, and would undo it. A move can
+	// still be redirected if its origin or its target has two voters.
+	reducesToTwo := voters == 2 && min(original, p.ReplicationFactor()) > 2
+	if reducesToTwo && c.Setting(configdef.RaiseTwoReplicas).Bool() {
+		return protocol.Errorf(kerr.PolicyViolation, "cannot reduce topic %q to 2 replicas, because it would be "+
+			"unavailable while either is down: declare replication factor 3, or set %s=false to allow 2",
+			p.Topic, configdef.RaiseTwoReplicas)
+	}
+	return nil
 }
 
 // selectVoterNodes returns the nodes of a requested assignment that should be voters. Tools

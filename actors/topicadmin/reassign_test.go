@@ -2,10 +2,13 @@ package topicadmin
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/troupe-mq/troupe/actors/supervisor"
+	"github.com/troupe-mq/troupe/protocol/configdef"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
@@ -42,6 +45,55 @@ func TestReassign(t *testing.T) {
 		t.Errorf("unexpected assignment after cancellation: %s", got)
 	}
 	assertKafkaError(t, "second cancel", move(true), kerr.NoReassignmentInProgress, "")
+}
+
+func TestReductionToTwoVotersIsRejectedWhileFactorIsRaised(t *testing.T) {
+	for name, reduce := range map[string]func(Cluster) error{
+		"reassignment": func(c Cluster) error {
+			return Reassign(t.Context(), c, Reassignment{Topic: "t", Nodes: []metadata.NodeID{1, 2}, AllowResize: true})
+		},
+		"resize": func(c Cluster) error {
+			_, _, err := Resize{Topic: "t", Voters: 2}.Commit(t.Context(), c)
+			return err
+		},
+		"preview": func(c Cluster) error {
+			isUsable := func(metadata.NodeID) bool { return true }
+			_, _, err := Resize{Topic: "t", Voters: 2}.Preview(c, new(supervisor.Placer), isUsable)
+			return err
+		},
+	} {
+		c := newFakeCluster(t, 3)
+		assertKafkaError(t, name, reduce(c), kerr.PolicyViolation, "declare replication factor 3")
+		if got := c.Image().Partition("t", 0).ReplicationFactor(); got != 3 {
+			t.Errorf("%s: the rejected request left %d voters", name, got)
+		}
+
+		// The fake cluster elects no leader, which a resize needs to select the remaining voters.
+		c.configure(t, map[string]string{configdef.RaiseTwoReplicas: "false"})
+		if err := reduce(c); err != nil && !strings.Contains(err.Error(), "leader") {
+			t.Errorf("%s without raising: %v", name, err)
+		}
+	}
+}
+
+func TestPartitionWithTwoVotersCanMoveWhileFactorIsRaised(t *testing.T) {
+	c := newEmptyCluster(t, 4)
+	c.mustSubmit(t, metadata.Command{CreateTopic: &metadata.CreateTopic{
+		Name: "t", ID: metadata.TopicID{1}, Placement: assignment{{1, 2}},
+	}})
+
+	for _, step := range []struct {
+		name  string
+		nodes []metadata.NodeID
+	}{
+		{"add a voter", []metadata.NodeID{1, 2, 3}},
+		{"cancel", nil},
+		{"add a voter again", []metadata.NodeID{1, 2, 4}},
+		{"redirect the unfinished move", []metadata.NodeID{1, 4}},
+	} {
+		err := Reassign(t.Context(), c, Reassignment{Topic: "t", Nodes: step.nodes, AllowResize: true})
+		assertKafkaError(t, step.name, err, nil, "")
+	}
 }
 
 // Resubmitting the replica list from Metadata does not promote a read-only replica to a voter.

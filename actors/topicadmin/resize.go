@@ -80,7 +80,7 @@ func (r Resize) validate(c Cluster, image *metadata.Image) (*metadata.Partition,
 		return nil, supervisor.Request{}, protocol.Errorf(kerr.InvalidReplicationFactor,
 			"invalid replication factor %d: a partition requires at least one replica", r.Voters)
 	}
-	if err := replicationFactor.check(c, r.Topic, int64(len(p.OriginalVoters())), int64(r.Voters)); err != nil {
+	if err := checkVoterCount(c, p, r.Voters); err != nil {
 		return nil, supervisor.Request{}, err
 	}
 

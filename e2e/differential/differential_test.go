@@ -77,6 +77,7 @@ func startTroupe(t *testing.T) *cluster.Cluster {
 		"auto.replica.rebalance.enable":       "false",
 		"object.store.url":                    "file://" + t.TempDir(),
 		"remote.log.manager.task.interval.ms": "500",
+		"replication.factor.raise.enable":     "false", // The sequences reassign down to two replicas.
 	})
 }
 

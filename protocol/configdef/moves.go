@@ -69,6 +69,7 @@ func moveSettings() []Setting {
 				"moves, regardless of the topics' throttled replica lists. Troupe only.")),
 		restorable(boolSetting(RaiseTwoReplicas, "true", "",
 			"Whether a new topic with replication factor 2 gets three replicas when three nodes exist, so that it "+
-				"tolerates a node failure. Explicit assignments are not changed. Troupe only.")),
+				"tolerates a node failure. Explicit assignments are not changed, but a reassignment down to two "+
+				"replicas is rejected. Troupe only.")),
 	}
 }

@@ -193,7 +193,11 @@ func isSameValue(c kadm.Config, wanted string) bool {
 // diffLayout adds partitions. A different replication factor causes only a warning, because the
 // cluster adjusts the requested factor and adds replicas during a reassignment.
 func (p *plan) diffLayout(t topic, current kadm.PartitionDetails, configs []kadm.Config) error {
-	if t.Replicas != nil && int(*t.Replicas) != current.NumReplicas() {
+	switch {
+	case t.Replicas == nil || int(*t.Replicas) == current.NumReplicas():
+	case *t.Replicas == 2 && current.NumReplicas() == 3:
+		p.warnf("topic %s has replication factor 3: declare 3, because 2 replicas tolerate no failure", t.Name)
+	default:
 		p.warnf("topic %s has replication factor %d: to change it, run `troupe topic move %[1]s --replicas %[3]d`",
 			t.Name, current.NumReplicas(), *t.Replicas)
 	}
