@@ -45,9 +45,26 @@ func (c *avroChecker) compareTypes(r, w *avroType, path string) {
 		c.reportf("NAME_MISMATCH", path, "the reader's type %s needs an alias for the writer's type %s", r, w)
 	case r.size != w.size:
 		c.reportf("FIXED_SIZE_MISMATCH", path, "the reader's size is %d, but the writer's is %d", r.size, w.size)
+	case !canReadDecimal(r.decimal, w.decimal):
+		c.reportf("DECIMAL_MISMATCH", path, "the reader's type decimal(%d,%d) cannot read the writer's type "+
+			"decimal(%d,%d): keep the scale, and do not reduce the precision",
+			r.decimal.precision, r.decimal.scale, w.decimal.precision, w.decimal.scale)
 	case r.name.short != "":
 		c.enqueue(r, w)
 	}
+}
+
+// canReadDecimal reports whether r reads every value of w correctly. Records contain only the
+// unscaled integer, so a different scale multiplies each value by a power of ten.
+//
+// The Avro specification also requires equal precisions. A higher precision is allowed here because
+// it changes no value, and connectors register it whenever a database column is widened.
+func canReadDecimal(r, w *avroDecimal) bool {
+	// As the specification requires, an invalid decimal counts as its underlying type.
+	if r == nil || w == nil || r.precision == 0 || w.precision == 0 {
+		return true
+	}
+	return r.scale == w.scale && r.precision >= w.precision
 }
 
 func (c *avroChecker) hasAlias(t *avroType, name avroName) bool {

@@ -74,6 +74,31 @@ func TestAvroCompatibility(t *testing.T) {
 	}
 }
 
+func TestAvroDecimalCompatibility(t *testing.T) {
+	const (
+		tenTwo   = `,"logicalType":"decimal","precision":10,"scale":2`
+		mismatch = "DECIMAL_MISMATCH"
+	)
+	for _, shape := range []string{
+		`{"type":"bytes"%s}`, `{"type":"fixed","name":"F","size":16%s}`, `["null",{"type":"bytes"%s}]`,
+		avroRecord("R", field("a", `{"type":"array","items":{"type":"bytes"%s}}`)),
+	} {
+		for _, c := range []struct{ reader, writer, want string }{
+			{tenTwo, tenTwo, ""},
+			{`,"logicalType":"decimal","precision":10,"scale":4`, tenTwo, mismatch},
+			{`,"logicalType":"decimal","precision":10`, tenTwo, mismatch},
+			{`,"logicalType":"decimal","precision":9,"scale":2`, tenTwo, mismatch},
+			{`,"logicalType":"decimal","precision":11,"scale":2`, tenTwo, ""},
+			{`,"logicalType":"decimal","precision":1,"scale":4`, tenTwo, ""}, // invalid
+			{``, tenTwo, ""},
+			{tenTwo, ``, ""},
+		} {
+			reader := mustParse(t, "AVRO", fmt.Sprintf(shape, c.reader))
+			expectIncompatibility(t, reader, mustParse(t, "AVRO", fmt.Sprintf(shape, c.writer)), c.want)
+		}
+	}
+}
+
 func TestAvroValidate(t *testing.T) {
 	for _, c := range []struct{ schema, data, want string }{
 		{avroSample, "\x00\x02\x02k\x02\x00", ""},

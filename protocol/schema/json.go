@@ -47,7 +47,8 @@ func (jsonSchema) ToJSON(data []byte) ([]byte, error) {
 // FromJSON implements Schema. It removes whitespace, but preserves the order of members, so that a
 // displayed key encodes to the bytes that its serializer wrote.
 func (s jsonSchema) FromJSON(text []byte) ([]byte, error) {
-	if err := s.schema.Validate(text); err != nil {
+	// An unsupported pattern matters only to a topic with full validation, which checks the record.
+	if err := s.schema.Validate(text); err != nil && !errors.Is(err, jsonschema.ErrUnsupportedPattern) {
 		return nil, err
 	}
 

@@ -24,3 +24,15 @@ func TestJSONSchemaValidatesOnlyEncoding(t *testing.T) {
 		}
 	}
 }
+
+func TestJSONSchemaUnsupportedPatternFailsOnlyValidation(t *testing.T) {
+	const text = `{"pattern":"(?<=a)b"}`
+	p := mustParse(t, "JSON", text)
+	expectError(t, "Validate", p.Validate([]byte(`"ab"`)), `cannot check pattern "(?<=a)b"`)
+
+	s, err := compile(sr.Schema{Type: sr.TypeJSON, Schema: text}, nil)
+	if err == nil {
+		_, err = s.FromJSON([]byte(`"ab"`))
+	}
+	expectError(t, "FromJSON", err, "")
+}

@@ -43,11 +43,11 @@ func displayURL(s string) string { return strings.ReplaceAll(s, rootURL, "") }
 
 // loader supplies documents and patterns to the compiler.
 type loader struct {
-	documents     map[string]*value // by URL; a document can have several
-	urls          map[string]string // by reference name
-	entryPoints   []string          // the root, then subschemas that dynamic references can select
-	patterns      map[string]*pattern
-	patternBudget budget
+	documents                      map[string]*value // by URL; a document can have several
+	urls                           map[string]string // by reference name
+	entryPoints                    []string          // the root, then subschemas that dynamic references can select
+	patterns                       map[string]*pattern
+	patternBudget, lookaheadBudget budget // see compilePattern
 
 	targets                 map[string]bool // distinct reference targets
 	subschemas, values, ids int
@@ -56,12 +56,13 @@ type loader struct {
 
 func newLoader(root *value, references map[string]string) (*loader, error) {
 	l := &loader{
-		documents:     map[string]*value{rootURL: root},
-		urls:          map[string]string{},
-		entryPoints:   []string{rootURL},
-		patterns:      map[string]*pattern{},
-		patternBudget: maxPatternCost,
-		targets:       map[string]bool{},
+		documents:       map[string]*value{rootURL: root},
+		urls:            map[string]string{},
+		entryPoints:     []string{rootURL},
+		patterns:        map[string]*pattern{},
+		patternBudget:   maxPatternCost,
+		lookaheadBudget: maxPatternCost,
+		targets:         map[string]bool{},
 	}
 	if len(schemaID(root)) > maxLocationBytes {
 		return nil, fmt.Errorf("$id exceeds the limit of %d bytes", maxLocationBytes)
@@ -124,7 +125,7 @@ func (l *loader) Load(location string) (any, error) {
 
 func (l *loader) compilePattern(source string) (compiler.Regexp, error) {
 	if l.patterns[source] == nil {
-		p, err := compilePattern(source, &l.patternBudget)
+		p, err := compilePattern(source, &l.patternBudget, &l.lookaheadBudget)
 		if err != nil {
 			return nil, err
 		}

@@ -24,12 +24,16 @@ var (
 // pattern is a regular expression.
 type pattern struct {
 	source   string
-	program  *syntax.Prog // nil if the expression uses features that RE2 lacks
-	anchored bool
+	program  *syntax.Prog // nil if the expression uses unsupported features
+	anchored bool         // a match must begin at the first position
+	// lookaheads is indexed by the argument of the instruction that opens the assertion's group.
+	lookaheads map[uint32]lookahead
 }
 
-// compilePattern compiles source and charges its size to b.
-func compilePattern(source string, b *budget) (*pattern, error) {
+// compilePattern compiles source and charges its size to b. A program with lookaheads is charged to
+// lookaheadBudget instead. Exceeding that budget makes the pattern unsupported but is no error,
+// because a stored schema must remain valid.
+func compilePattern(source string, b, lookaheadBudget *budget) (*pattern, error) {
 	// Go's syntax has no \u escapes, so they become \x{...}. A surrogate pair is one character.
 	translated := escapeSequence.ReplaceAllStringFunc(source, func(s string) string {
 		if len(s) == len(`\uD800\uDC00`) {
@@ -56,6 +60,7 @@ func compilePattern(source string, b *budget) (*pattern, error) {
 	parsed, err := syntax.Parse(translated, syntax.Perl)
 	if err != nil {
 		if isUnsupportedSyntax(err) {
+			p.compileWithLookaheads(translated, lookaheadBudget)
 			return p, nil
 		}
 		return nil, err
@@ -64,13 +69,20 @@ func compilePattern(source string, b *budget) (*pattern, error) {
 	if !b.spend(programSize(parsed)) {
 		return nil, errPatternLimit
 	}
+	return p, p.compileSearch(parsed)
+}
 
-	trimLeadingRepeats(parsed)
-	if p.program, err = syntax.Compile(parsed.Simplify()); err != nil {
-		return nil, err
+// compileSearch sets the program that searches a string for re.
+func (p *pattern) compileSearch(re *syntax.Regexp) error {
+	trimLeadingRepeats(re)
+	program, err := syntax.Compile(re.Simplify())
+	if err != nil {
+		return err
 	}
-	p.anchored = p.program.StartCond()&syntax.EmptyBeginText != 0
-	return p, nil
+
+	p.program = program
+	p.anchored = program.StartCond()&syntax.EmptyBeginText != 0
+	return nil
 }
 
 // trimLeadingRepeats replaces x{n,m} at the start of an unanchored expression with x{n}. A search
@@ -146,18 +158,22 @@ type matcher struct {
 	generation    uint64   // incremented for each input position
 	visited       []uint64 // by instruction, the generation in which it last ran
 	current, next []uint32 // pending instructions for this and the next input position
+	inner         *matcher // runs the bodies of lookaheads
 }
 
 // matches reports whether s contains a match for p, which must have a program.
-func (m *matcher) matches(p *pattern, s string) bool {
+func (m *matcher) matches(p *pattern, s string) bool { return m.matchesAfter(p, -1, s) }
+
+// matchesAfter is like matches for input that follows the character previous, or -1 at the start.
+func (m *matcher) matchesAfter(p *pattern, previous rune, s string) bool {
 	if size := len(p.program.Inst); size > len(m.visited) {
 		m.visited = make([]uint64, max(size, 2*len(m.visited)))
 	}
 	m.current = m.current[:0]
 	m.next = m.next[:0]
 
-	for previous := rune(-1); m.spend(1); {
-		if previous < 0 || !p.anchored {
+	for isFirst := true; m.spend(1); isFirst = false {
+		if isFirst || !p.anchored {
 			m.current = append(m.current, uint32(p.program.Start))
 		}
 
@@ -165,7 +181,7 @@ func (m *matcher) matches(p *pattern, s string) bool {
 		if width == 0 {
 			r = -1
 		}
-		if m.advance(p.program, previous, r) {
+		if m.advance(p, previous, r, s) {
 			return true
 		}
 		cannotMatch := p.anchored && len(m.next) == 0
@@ -180,8 +196,8 @@ func (m *matcher) matches(p *pattern, s string) bool {
 	return false
 }
 
-// advance runs the pending instructions on r and reports whether the program matched.
-func (m *matcher) advance(program *syntax.Prog, previous, r rune) bool {
+// advance runs the pending instructions on r, which begins rest, and reports whether p matched.
+func (m *matcher) advance(p *pattern, previous, r rune, rest string) bool {
 	m.generation++
 	for len(m.current) > 0 {
 		last := len(m.current) - 1
@@ -193,13 +209,17 @@ func (m *matcher) advance(program *syntax.Prog, previous, r rune) bool {
 		m.visited[pc] = m.generation
 		m.budget--
 
-		switch inst := &program.Inst[pc]; inst.Op {
+		switch inst := &p.program.Inst[pc]; inst.Op {
 		case syntax.InstMatch:
 			return true
 		case syntax.InstAlt, syntax.InstAltMatch:
 			m.current = append(m.current, inst.Out, inst.Arg)
-		case syntax.InstCapture, syntax.InstNop:
+		case syntax.InstNop:
 			m.current = append(m.current, inst.Out)
+		case syntax.InstCapture:
+			if l, ok := p.lookaheads[inst.Arg]; !ok || m.holds(l, previous, rest) {
+				m.current = append(m.current, inst.Out)
+			}
 		case syntax.InstEmptyWidth:
 			if inst.MatchEmptyWidth(previous, r) {
 				m.current = append(m.current, inst.Out)

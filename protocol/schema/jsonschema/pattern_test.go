@@ -12,7 +12,7 @@ func TestLeadingRepeatCostIsIndependentOfMaximum(t *testing.T) {
 	for _, source := range []string{
 		`.{1,1000}$`, `(a{2,500})b`, `c|\w{0,900}b`, `^a{1,3}$`, `ca{1,3}b`, `(a{1,2}b){2,3}$`, `(^a|c){1,3}b`,
 	} {
-		p, err := compilePattern(source, new(budget(maxPatternCost)))
+		p, err := compilePattern(source, new(budget(maxPatternCost)), new(budget))
 		if err != nil {
 			t.Fatal(err)
 		}

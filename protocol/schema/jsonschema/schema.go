@@ -55,7 +55,7 @@ func Parse(text string, references map[string]string) (*Schema, error) {
 
 	s.canonical = string(document.appendJSON(nil, sourceOrder))
 	s.normalized = string(document.appendJSON(nil, sortedOrder))
-	s.bytes = 3*len(text) + b.bytes + 48*int(maxPatternCost-l.patternBudget)
+	s.bytes = 3*len(text) + b.bytes + 48*int(2*maxPatternCost-l.patternBudget-l.lookaheadBudget)
 	for _, reference := range references {
 		s.bytes += len(reference)
 	}

@@ -21,6 +21,11 @@ const (
 // ErrStepLimit means that a validation ended without a result.
 var ErrStepLimit = errors.New("validation exceeds the step limit; simplify the schema or send smaller records")
 
+// ErrUnsupportedPattern means that a record violates no keyword, except possibly a pattern that
+// cannot be evaluated.
+var ErrUnsupportedPattern = errors.New("the pattern uses an unsupported feature, such as lookbehind or a " +
+	"backreference; replace it or use the validation level id")
+
 var errRecursionLimit = fmt.Errorf("validation exceeds the limit of %d nested subschemas; check for a $ref cycle",
 	maxRecursion)
 
@@ -28,7 +33,8 @@ var errRecursionLimit = fmt.Errorf("validation exceeds the limit of %d nested su
 func (s *Schema) Validate(data []byte) error { return s.ValidateWithin(data, MaxSteps) }
 
 // ValidateWithin checks that data is one JSON document that conforms to s. The error describes one
-// violation, or is ErrStepLimit. Besides copies of data, it uses about one byte per three steps.
+// violation, is ErrStepLimit or wraps ErrUnsupportedPattern. Besides copies of data, it uses about
+// one byte per three steps.
 func (s *Schema) ValidateWithin(data []byte, steps int) error {
 	root, err := parser{maxValues: steps / stepsPerValue}.parse(data)
 	if err == errTooManyValues && steps < MaxSteps {
@@ -48,6 +54,9 @@ func (s *Schema) ValidateWithin(data []byte, steps int) error {
 	}
 	if e.budget < 0 {
 		return ErrStepLimit
+	}
+	if valid && e.assumptions > 0 {
+		return fmt.Errorf("cannot check pattern %.100q: %w", e.unsupported.source, ErrUnsupportedPattern)
 	}
 	if valid {
 		return nil
@@ -69,9 +78,16 @@ type evaluator struct {
 	depth       int // of subschema evaluations
 	tooDeep     bool
 	assumptions int
-	failure     failure // the most recent
+	unsupported *pattern // of the most recent assumption
+	failure     failure  // the most recent
 	key         []byte
 	keyOf       *value // the value that key encodes
+}
+
+// assume records that the result depends on an unsupported pattern.
+func (e *evaluator) assume(p *pattern) {
+	e.assumptions++
+	e.unsupported = p
 }
 
 type failure struct {
@@ -310,7 +326,7 @@ func (e *evaluator) validateString(n *node, v *value) bool {
 		return true
 	}
 	if n.pattern.program == nil {
-		e.assumptions++
+		e.assume(n.pattern)
 		return true
 	}
 	return e.matches(n.pattern, v.text) || e.fail(n, v, "does not match pattern ", n.pattern.source)
@@ -431,7 +447,7 @@ func (e *evaluator) validateProperty(n *node, object *value, i int, seen childSe
 		case !e.spend(1):
 			return false
 		case p.pattern.program == nil:
-			e.assumptions++
+			e.assume(p.pattern)
 			declared = true
 		case e.matches(p.pattern, v.name):
 			if !e.validate(p.schema, v, nil) {

@@ -50,11 +50,33 @@ var validationCases = []struct{ schema, valid, invalid, want string }{
 	{`{` + draft2019 + `"anyOf":[{"properties":{"b":{}}},{"unevaluatedProperties":{"const":1}}],` +
 		`"unevaluatedProperties":false}`, `{"a":1,"b":1}`, `{"a":1,"b":2}`, "unevaluated"},
 
-	// An unsupported pattern never causes a rejection, and the other keywords still apply.
-	{`{"pattern":"^(?!a)","minLength":1}`, `"a"`, `""`, "minLength"},
-	{`{"not":{"pattern":"(?<=a)b"}}`, `"c"`, `1`, `"not"`},
-	{`{"oneOf":[{"pattern":"(a)\\1"},{"pattern":"b"}]}`, `"b"`, `1`, "several"},
-	{`{"if":{"pattern":"(?=a)"},"then":false}`, `"b"`, `1`, "#/then"},
+	{`{"pattern":"^(?!a)"}`, `"b"`, `"a"`, "does not match pattern"},
+	{`{"patternProperties":{"^(?!x-)":false}}`, `{"x-a":1}`, `{"a":1}`, "not allowed"},
+}
+
+// A record that reaches an unsupported pattern is never valid, and the other keywords still apply.
+func TestValidateReportsUnsupportedPattern(t *testing.T) {
+	for _, tc := range []struct{ schema, undecided, invalid, want string }{
+		{`{"pattern":"(?<!a)b","minLength":1}`, `"a"`, `""`, "minLength"},
+		{`{"not":{"pattern":"(?<=a)b"}}`, `"c"`, `1`, `"not"`},
+		{`{"oneOf":[{"pattern":"(a)\\1"},{"pattern":"b"}]}`, `"b"`, `1`, "several"},
+		{`{"if":{"pattern":"(?<=a)"},"then":false}`, `"b"`, `1`, "#/then"},
+		{`{"patternProperties":{"a{2000}":false},"type":"object"}`, `{"a":1}`, `1`, "type"},
+		{`{"pattern":"(?=a)[(?=]","type":"string"}`, `"P"`, `1`, "type"},
+		{`{"pattern":"(?=` + strings.Repeat("a{1000}", 300) + `)","type":"string"}`, `"a"`, `1`, "type"},
+	} {
+		s := mustParse(t, tc.schema)
+		if err := s.Validate([]byte(tc.undecided)); !errors.Is(err, ErrUnsupportedPattern) {
+			t.Errorf("%.80s with %s: got %v, want an unsupported pattern", tc.schema, tc.undecided, err)
+		}
+		if err := s.Validate([]byte(tc.invalid)); err == nil || !strings.Contains(err.Error(), tc.want) {
+			t.Errorf("%.80s with %s: got %v, want %q", tc.schema, tc.invalid, err, tc.want)
+		}
+	}
+
+	if err := mustParse(t, `{"properties":{"a":{"pattern":"(?<=a)"}}}`).Validate([]byte(`{"b":""}`)); err != nil {
+		t.Errorf("a record that does not reach the pattern: %v", err)
+	}
 }
 
 func TestValidate(t *testing.T) {
@@ -127,7 +149,7 @@ func TestValidateMemoPreservesContext(t *testing.T) {
 		"evaluated items": {
 			`"allOf":[` + a + `,` + list(2, `{"allOf":[`+a+`],"unevaluatedItems":false}`) + `]`, `{"items":{}}`, "",
 		},
-		"assumption": {`"allOf":[` + a + `],"not":` + a, `{"items":{"pattern":"(?=y)"}}`, ""},
+		"assumption": {`"allOf":[` + a + `],"not":` + a, `{"items":{"pattern":"(?<=y)"}}`, "unsupported"},
 		"failure": {
 			`"allOf":[{"anyOf":[` + a + `,false,true]},` + a + `]`, `{"items":{"type":"string"}}`, "must have type string",
 		},
@@ -193,7 +215,7 @@ func FuzzPattern(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, source, text string) {
 		m := matcher{budget: maxPatternCost}
-		p, err := compilePattern(source, &m.budget)
+		p, err := compilePattern(source, &m.budget, new(budget))
 		if err != nil || p.program == nil || strings.Contains(source, `\u`) {
 			return
 		}
