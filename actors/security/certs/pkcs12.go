@@ -23,11 +23,14 @@ func parsePKCS12(files [][]byte, password string, asTrustStore bool) (storeConte
 	if errors.Is(err, pkcs12.ErrIncorrectPassword) {
 		return storeContents{}, errors.New("incorrect PKCS12 password")
 	}
+	if asTrustStore && hasCRLEntry(files[0], password) {
+		return storeContents{}, errCRL
+	}
 	if err != nil {
 		// DecodeChain requires a private key, which a pure trust store lacks.
 		trusted, trustErr := pkcs12.DecodeTrustStore(files[0], password)
 		if trustErr != nil {
-			return storeContents{}, fmt.Errorf("parse PKCS12 store: %w", err)
+			return storeContents{}, fmt.Errorf("parse PKCS12 store: %w; as a store without a key: %w", err, trustErr)
 		}
 		return storeContents{chain: trusted}, nil
 	}
@@ -77,4 +80,12 @@ func isIssuer(parent, child *x509.Certificate) bool {
 func hasTrustedEntry(file []byte, password string) bool {
 	_, err := pkcs12.ToPEM(file, password) //nolint:staticcheck // Only ToPEM reads the attributes of a key store.
 	return err != nil && strings.HasSuffix(err.Error(), " 2.16.840.1.113894.746875.1.1")
+}
+
+// hasCRLEntry reports whether a store with a key entry has a CRL bag, which DecodeChain skips. The
+// library exposes the bag only in an error, and only if no trusted entry precedes it. Java, which
+// writes trusted entries, writes no CRL bags. DecodeTrustStore rejects them without a key.
+func hasCRLEntry(file []byte, password string) bool {
+	_, err := pkcs12.ToPEM(file, password) //nolint:staticcheck // Only ToPEM reports the type of a bag.
+	return err != nil && strings.HasSuffix(err.Error(), " 1.2.840.113549.1.12.10.1.4")
 }

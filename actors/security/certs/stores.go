@@ -80,6 +80,14 @@ type storeContents struct {
 
 // load parses a key store or, if asTrustStore is set, the trust anchors of a trust store.
 func (s Store) load(files [][]byte, asTrustStore bool) (storeContents, error) {
+	if asTrustStore {
+		for _, file := range append([][]byte{[]byte(s.Text)}, files...) {
+			if err := CheckNoCRL(file); err != nil {
+				return storeContents{}, err
+			}
+		}
+	}
+
 	if s.Text != "" {
 		return parsePEM([]byte(s.Text), s.KeyPassword)
 	}

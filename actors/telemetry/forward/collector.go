@@ -20,6 +20,8 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
+
+	"github.com/troupe-mq/troupe/actors/security/certs"
 )
 
 // The OpenTelemetry exporters cannot send pre-encoded metrics. This file implements a minimal OTLP
@@ -53,6 +55,9 @@ func tlsConfigFromEnv() (*tls.Config, error) {
 		text, err := os.ReadFile(file)
 		if err != nil {
 			return nil, err
+		}
+		if err := certs.CheckNoCRL(text); err != nil {
+			return nil, fmt.Errorf("%s: %w", file, err)
 		}
 		c.RootCAs = x509.NewCertPool()
 		if !c.RootCAs.AppendCertsFromPEM(text) {

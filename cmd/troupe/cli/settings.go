@@ -323,9 +323,14 @@ func (s settings) tlsConfig() (*tls.Config, error) {
 // authorities returns the certificates in ssl.ca.location as PEM.
 func (s settings) authorities() ([]byte, error) {
 	file, err := os.ReadFile(s["ssl.ca.location"])
-	if err == nil && certs.IsBinaryStore(file) {
-		file, _, err = certs.Store{Password: s["ssl.truststore.password"]}.ToPEM(file, true)
+	if err != nil {
+		return nil, err
 	}
+	if !certs.IsBinaryStore(file) {
+		return file, certs.CheckNoCRL(file)
+	}
+
+	file, _, err = certs.Store{Password: s["ssl.truststore.password"]}.ToPEM(file, true)
 	return file, err
 }
 
