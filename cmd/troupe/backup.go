@@ -118,15 +118,16 @@ func formatPointTime(p adminapi.RestorePoint) string {
 func backupCreateCommand(a *adminClient) *cobra.Command {
 	params := pflag.NewFlagSet("", pflag.ContinueOnError)
 	params.Bool("full", false, "upload all records again, for example after verification found a corrupt object")
-	params.Bool("require-complete", false, "exit with code 1 if the new restore point lacks a selected topic")
+	params.Bool("require-complete", true, "exit with code 1 if the new restore point lacks a selected topic")
 	return backupOperation(a, "/admin/backups", "created", params, &cobra.Command{
 		Use: "create", Short: "Create a restore point now",
 		Long: `Create a restore point with all records acknowledged and transactions committed before the command.
 The backup continues in the cluster if you interrupt the command.
 
 A topic that cannot be backed up, for example because a partition is offline, is omitted. The command then
-names it and reports a partial point, but exits with code 0 unless --require-complete is set.`,
-		Example: `  troupe backup create --require-complete   # before maintenance, or in a script`,
+creates a partial point, names the topic and exits with code 1.`,
+		Example: `  troupe backup create
+  troupe backup create --require-complete=false   # exit with code 0 even if the point is partial`,
 	})
 }
 
@@ -214,7 +215,7 @@ func backupOperation(a *adminClient, path, outcome string, params *pflag.FlagSet
 		params.VisitAll(func(f *pflag.Flag) {
 			if list, ok := f.Value.(pflag.SliceValue); ok {
 				q[f.Name] = list.GetSlice()
-			} else if f.Changed {
+			} else if f.Changed || f.DefValue == "true" { // The node's default can differ during an upgrade.
 				q.Set(f.Name, f.Value.String())
 			}
 		})

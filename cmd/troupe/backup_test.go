@@ -2,7 +2,10 @@ package main
 
 import (
 	"errors"
+	"fmt"
 	"io"
+	"net/http"
+	"net/http/httptest"
 	"regexp"
 	"strings"
 	"testing"
@@ -116,4 +119,17 @@ func TestBackupStatusUsesFormerOwnerIDs(t *testing.T) {
 			t.Errorf("%d points: got %+v, want a point of %q", i+1, s.Latest, want)
 		}
 	}
+}
+
+func TestBackupCreateFailsForPartialPointByDefault(t *testing.T) {
+	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		failure := ifElse(r.FormValue("require-complete") == "true", "the point is partial", "")
+		fmt.Fprintf(w, `{"report":{"point":{"id":"p","partial":true}},"error":%q}`, failure)
+	}))
+	defer node.Close()
+
+	create := "backup create --address " + node.URL
+	checkLine(t, create, "the point is partial")
+	checkLine(t, create+" --require-complete", "the point is partial")
+	checkLine(t, create+" --require-complete=false", "")
 }

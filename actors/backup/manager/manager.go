@@ -327,7 +327,8 @@ func (m *Manager) Create(ctx context.Context, req backup.CreateRequest, t *backu
 			"including tiered segments, until a later backup expires it or you run `troupe backup delete`")
 	}
 	if req.RequireComplete && created.Point.Partial {
-		err = fmt.Errorf("restore point %s was created, but is partial", created.Point.ID)
+		err = fmt.Errorf("restore point %s was created, but is partial: resolve the cause and repeat the backup, "+
+			"or accept partial points with --require-complete=false", created.Point.ID)
 	}
 	return report, err
 }

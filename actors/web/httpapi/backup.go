@@ -91,7 +91,8 @@ func (f *backupForm) selector() backup.Selector {
 
 func parseCreate(f *backupForm) backup.CreateRequest {
 	return backup.CreateRequest{
-		Full: f.flag("full"), DryRun: f.flag("dry-run"), RequireComplete: f.flag("require-complete"),
+		Full: f.flag("full"), DryRun: f.flag("dry-run"),
+		RequireComplete: f.FormValue("require-complete") == "" || f.flag("require-complete"),
 	}
 }
 

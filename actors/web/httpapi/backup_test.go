@@ -32,3 +32,12 @@ func TestBackupLogsOnlySuccessfulChangesAsApplied(t *testing.T) {
 		}
 	}
 }
+
+func TestBackupRequiresCompletePointByDefault(t *testing.T) {
+	for query, want := range map[string]bool{"": true, "require-complete=true": true, "require-complete=false": false} {
+		form := &backupForm{Request: httptest.NewRequestWithContext(t.Context(), "POST", "/?"+query, nil)}
+		if got := parseCreate(form).RequireComplete; got != want || form.err != nil {
+			t.Errorf("%q: got RequireComplete %t (%v), want %t", query, got, form.err, want)
+		}
+	}
+}
