@@ -129,6 +129,8 @@ func (s *syncer) missingACLs(ctx context.Context, newTopics []string) ([]metadat
 	switch {
 	case errors.Is(err, kerr.ClusterAuthorizationFailed):
 		return nil, stopf("the source denied access: grant Describe on the cluster to the mirror's user")
+	case errors.Is(err, source.ErrNoACLAPI):
+		return nil, stopf("the source does not support DescribeAcls: create ACLs on this cluster, and use --acls=false")
 	case err != nil:
 		return nil, err
 	case len(all) > 0 && !enforced:

@@ -3,6 +3,7 @@ package mirror
 import (
 	"cmp"
 	"context"
+	"errors"
 	"maps"
 	"slices"
 	"strings"
@@ -12,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/troupe-mq/troupe/actors/mirror/source"
+	"github.com/troupe-mq/troupe/actors/security/certs"
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
@@ -46,6 +48,11 @@ type Definition struct {
 	// only to Create.
 	SourceClusterID string
 	Paused          bool
+	// ACLsUnspecified means that the operator did not choose Options.ACLs. Create then rejects a
+	// source with ACLs, and Update retains the current choice.
+	ACLsUnspecified bool
+	// Warn, if set, receives the warnings of a successful Create before it returns.
+	Warn func(message string)
 }
 
 // Attachment identifies a local topic whose partitions equal those of the source up to
@@ -118,7 +125,7 @@ func (s *Service) Create(ctx context.Context, name string, d Definition) error {
 	if d.Source == nil || d.Options == nil {
 		return invalidf("a mirror requires a source and options")
 	}
-	if err := cmp.Or(checkOptions(*d.Options), s.checkOverrides(*d.Options)); err != nil {
+	if err := cmp.Or(checkOptions(*d.Options), s.checkOverrides(*d.Options), checkCA(d.Source)); err != nil {
 		return err
 	}
 
@@ -127,11 +134,55 @@ func (s *Service) Create(ctx context.Context, name string, d Definition) error {
 		return err
 	}
 
+	var warning string
+	if d.ACLsUnspecified {
+		if warning, err = s.checkSourceHasNoACLs(ctx, *d.Source); err != nil {
+			return err
+		}
+	}
+
 	m := &metadata.Mirror{
 		Name: name, Created: s.node.Now().UnixMilli(), State: pausedState(d.Paused),
 		SourceClusterID: layout.ClusterID, Source: *d.Source, Options: *d.Options,
 	}
-	return s.alter(ctx, m, metadata.AlterMirror{Create: m})
+	if err := s.alter(ctx, m, metadata.AlterMirror{Create: m}); err != nil {
+		return err
+	}
+
+	if warning != "" && d.Warn != nil {
+		d.Warn(warning)
+	}
+	return nil
+}
+
+// checkSourceHasNoACLs returns an error if a copy without the source's ACLs could expose records.
+// It returns a warning instead if the source has no API for ACLs.
+func (s *Service) checkSourceHasNoACLs(ctx context.Context, from metadata.MirrorSource) (warning string, err error) {
+	client, err := s.dial(source.DialOptions{Source: from})
+	if err != nil {
+		return "", invalidf("%v", err)
+	}
+	defer client.Close()
+
+	const choice = "specify --acls to copy them, or --acls=false if only this cluster's ACLs should protect the records"
+	switch acls, err := client.ACLs(ctx); {
+	case errors.Is(err, source.ErrNoACLAPI):
+		return "the source does not support DescribeAcls, so only this cluster's ACLs protect the records", nil
+	case err != nil:
+		// In particular, only a source with an authorizer denies the request.
+		return "", invalidf("the source may have ACLs (%s): %s", describe(err), choice)
+	case len(acls) > 0:
+		return "", invalidf("the source has ACLs: %s", choice)
+	}
+	return "", nil
+}
+
+// checkCA checks new connection settings. Dialing does not, so that stored mirrors keep running.
+func checkCA(from *metadata.MirrorSource) error {
+	if err := certs.CheckNoCRL([]byte(from.CA)); err != nil {
+		return invalidf("the source CA: %v", err)
+	}
+	return nil
 }
 
 func checkOptions(o metadata.MirrorOptions) error {
@@ -182,17 +233,31 @@ func (s *Service) probe(
 // Update implements Admin.
 func (s *Service) Update(ctx context.Context, name string, d Definition) error {
 	_, m, err := s.find(name)
-	if err == nil && d.Options != nil {
-		err = cmp.Or(checkOptions(*d.Options), s.checkOverrides(*d.Options))
-	}
-	if err == nil && d.Source != nil {
-		_, err = s.probe(ctx, *d.Source, m.SourceClusterID)
-	}
 	if err != nil {
 		return err
 	}
 
-	return s.alter(ctx, m, metadata.AlterMirror{Source: d.Source, Options: d.Options})
+	change := metadata.AlterMirror{Source: d.Source}
+	if d.Options != nil {
+		if err := cmp.Or(checkOptions(*d.Options), s.checkOverrides(*d.Options)); err != nil {
+			return err
+		}
+		change.Options = new(*d.Options)
+		if d.ACLsUnspecified {
+			change.Options.ACLs = m.Options.ACLs
+		}
+	}
+
+	if d.Source != nil {
+		if err := checkCA(d.Source); err != nil {
+			return err
+		}
+		if _, err := s.probe(ctx, *d.Source, m.SourceClusterID); err != nil {
+			return err
+		}
+	}
+
+	return s.alter(ctx, m, change)
 }
 
 func pausedState(paused bool) metadata.MirrorState {

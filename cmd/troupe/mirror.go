@@ -78,7 +78,14 @@ func (m mirrorClient) Status(ctx context.Context, name string) (mirror.Status, e
 }
 
 func (m mirrorClient) Create(ctx context.Context, name string, d mirror.Definition) error {
-	return m.post(ctx, "create", name, httpapi.ToMirrorDefinition(d), &struct{}{})
+	var created adminapi.MirrorCreation
+	err := m.post(ctx, "create", name, httpapi.ToMirrorDefinition(d), &created)
+	if d.Warn != nil {
+		for _, message := range created.Warnings {
+			d.Warn(message)
+		}
+	}
+	return err
 }
 
 func (m mirrorClient) Update(ctx context.Context, name string, d mirror.Definition) error {

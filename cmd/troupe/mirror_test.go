@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -11,16 +12,18 @@ import (
 	"testing"
 	"time"
 
+	"github.com/troupe-mq/troupe/actors/mirror"
+	"github.com/troupe-mq/troupe/protocol/adminapi"
+	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
-// Both clusters use TLS, SASL and ACLs.
-func TestMirrorCommands(t *testing.T) {
-	longtest.Require(t)
+// startMirrorProfiles starts clusters with the profiles old and new, and returns a client of new.
+func startMirrorProfiles(t *testing.T) (destination adminClient) {
+	t.Helper()
 	t.Chdir(t.TempDir())
 	t.Setenv("TROUPE_PROFILES", filepath.Join(t.TempDir(), "profiles.yaml"))
-	var destination adminClient
 	for _, name := range []string{"old", "new"} {
 		b, ca := startSecureBroker(t, "")
 		checkLine(t, fmt.Sprintf(
@@ -28,6 +31,13 @@ func TestMirrorCommands(t *testing.T) {
 				"tls.ca=%s brokers=%s admin.url=%s", name, ca, b.Addresses().Kafka[1].Advertised, b.Addresses().HTTP), "")
 		destination = adminClient{address: "https://root:secret@" + b.Addresses().HTTP, caFile: ca}
 	}
+	return destination
+}
+
+// Both clusters use TLS, SASL and ACLs.
+func TestMirrorCommands(t *testing.T) {
+	longtest.Require(t)
+	destination := startMirrorProfiles(t)
 	await := func(line, want string) string {
 		t.Helper()
 		for deadline := polltest.Deadline(); ; <-time.After(50 * time.Millisecond) {
@@ -93,6 +103,49 @@ func TestMirrorCommands(t *testing.T) {
 	await("mirror status back --profile old", "copying")
 	await("mirror failover back --profile old --accept-data-loss", "promoted")
 	await("mirror delete m --profile new --yes", "deleted")
+}
+
+func TestMirrorOfSourceWithACLsRequiresChoice(t *testing.T) {
+	destination := startMirrorProfiles(t)
+	const between = " --profile new --source-profile old"
+	checkLine(t, "mirror create without-acls"+between, "")
+	checkLine(t, "mirror create hidden --source-opt user=guest"+between, "the source may have ACLs")
+
+	checkLine(t, "acl create --profile old --allow alice --operation read --topic orders", "")
+	checkLine(t, "mirror create m"+between, "the source has ACLs: specify --acls")
+	checkLine(t, "mirror status m --profile new", `"m"`)
+	checkLine(t, "mirror create dropped --acls=false"+between, "")
+	checkLine(t, "mirror create m --acls"+between, "")
+
+	// An update through the API that omits the option must not disable it.
+	api := mirrorClient{&destination}
+	update := adminapi.MirrorDefinition{Options: &adminapi.MirrorOptions{Topics: "orders"}}
+	if err := api.post(t.Context(), "update", "m", update, &struct{}{}); err != nil {
+		t.Fatal(err)
+	}
+	if status, err := api.Status(t.Context(), "m"); err != nil || !status.Options.ACLs {
+		t.Errorf("after the update: got options %+v (%v), want ACLs", status.Options, err)
+	}
+}
+
+func TestCAWithCRLIsRejected(t *testing.T) {
+	const crl = "-----BEGIN X509 CRL-----\nAAAA\n-----END X509 CRL-----\n"
+	b, caFile := startSecureBroker(t, "")
+	ca, err := os.ReadFile(caFile)
+	bundle := filepath.Join(t.TempDir(), "bundle.pem")
+	if err := errors.Join(err, os.WriteFile(bundle, append(ca, crl...), 0o600)); err != nil {
+		t.Fatal(err)
+	}
+
+	address := "https://root:secret@" + b.Addresses().HTTP
+	checkLine(t, "mirror list --address "+address+" --ca "+bundle, "does not support CRLs")
+
+	from := metadata.MirrorSource{Brokers: []string{b.Addresses().Kafka[1].Advertised}, TLS: true, CA: string(ca) + crl}
+	err = mirrorClient{&adminClient{address: address, caFile: caFile}}.Create(t.Context(), "m",
+		mirror.Definition{Source: &from, Options: &metadata.MirrorOptions{Topics: ".*"}})
+	if err == nil || !strings.Contains(err.Error(), "does not support CRLs") {
+		t.Errorf("create a mirror: got %v, want an error about the CRL", err)
+	}
 }
 
 func TestMirrorClientRetriesAtRateLimit(t *testing.T) {

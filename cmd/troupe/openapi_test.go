@@ -32,7 +32,7 @@ const openAPIPath = "../../docs/reference/openapi.yaml"
 var bodyTypes = []any{
 	adminapi.BackupEvent{}, adminapi.BackupList{}, adminapi.ClusterStatus{}, adminapi.Connection{},
 	adminapi.DecommissionPlan{}, adminapi.MirrorAttachment{}, adminapi.MirrorDefinition{}, adminapi.MirrorPromotion{},
-	adminapi.MirrorRecopy{},
+	adminapi.MirrorCreation{}, adminapi.MirrorRecopy{},
 	adminapi.MirrorStatus{}, adminapi.MirrorSummary{}, adminapi.Moves{}, adminapi.NodeStatus{},
 	adminapi.PinnedPartition{}, adminapi.RecoveryPlan{}, adminapi.ReplacementPlan{}, adminapi.Replica{},
 	adminapi.RestartCheck{},
@@ -291,6 +291,8 @@ func (s schemaSet) properties(t reflect.Type) (all []string) {
 		case !f.IsExported() || name == "-":
 		case strings.Contains(options, "string"):
 			all = append(all, cmp.Or(name, f.Name)+": {type: string}")
+		case f.Type == reflect.TypeFor[*bool]() && options == "omitempty": // optional, but never null
+			all = append(all, cmp.Or(name, f.Name)+": {type: boolean}")
 		default:
 			all = append(all, cmp.Or(name, f.Name)+": "+s.schema(f.Type))
 		}

@@ -306,6 +306,7 @@ paths:
     post:
       operationId: createMirror
       summary: Create a mirror
+      description: If the source has ACLs, `options.acls` is required.
       parameters:
         - {name: mirror, in: query, required: true, description: Mirror name., schema: {type: string}, example: old}
       requestBody:
@@ -318,12 +319,13 @@ paths:
           description: Success.
           content:
             application/json:
-              schema: {type: object}
+              schema: {$ref: "#/components/schemas/MirrorCreation"}
         default: {$ref: "#/components/responses/Error"}
   /admin/mirror/update:
     post:
       operationId: updateMirror
       summary: Replace the source settings or options of a mirror
+      description: If `options.acls` is omitted, it retains its value.
       parameters:
         - {name: mirror, in: query, required: true, description: Mirror name., schema: {type: string}, example: old}
       requestBody:
@@ -473,7 +475,7 @@ paths:
         - name: require-complete
           in: query
           description: Report an error if the new point lacks a selected topic.
-          schema: {type: boolean}
+          schema: {type: boolean, default: true}
           example: false
         - name: dry-run
           in: query
@@ -989,6 +991,10 @@ components:
         shared_offsets: {type: [array, "null"], items: {type: integer, format: int64}}
         cutover_id: {type: integer, format: uint64}
         dry_run: {type: boolean}
+    MirrorCreation:
+      type: object
+      properties:
+        warnings: {type: [array, "null"], items: {type: string}}
     MirrorDefinition:
       type: object
       properties:

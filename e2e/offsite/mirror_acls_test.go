@@ -118,3 +118,17 @@ func TestMirrorLaterACLPrecedesItsRecords(t *testing.T) {
 	b.check(expect(b.promote(mirror.PromoteOptions{Force: true}).Lag, 1))
 	b.awaitValues("t", "protected")
 }
+
+// The promoted mirror had no ACLs to copy, so its options imply no choice for the primary's ACLs.
+func TestMirrorFailbackFromPrimaryWithACLsRequiresChoice(t *testing.T) {
+	t.Parallel()
+	a, b := startMirrorSite(t, troupetest.Topic("t", 1)), startMirrorSite(t, authorizer, superUser)
+	f := a.failback(b, b.failOver(a), t.TempDir())
+	b.allowRead("t")
+
+	if _, err := f.Run(a.ctx); err == nil || !strings.Contains(err.Error(), "specify --acls") {
+		t.Fatalf("got %v, want an error that requires a choice", err)
+	}
+	f.ACLs = new(false)
+	a.check(errOf(f.Run(a.ctx)))
+}

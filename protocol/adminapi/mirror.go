@@ -12,6 +12,11 @@ type MirrorDefinition struct {
 	Paused          bool   `json:"paused"`
 }
 
+// MirrorCreation is the response body of POST /admin/mirror/create.
+type MirrorCreation struct {
+	Warnings []string `json:"warnings,omitempty"`
+}
+
 // MirrorSource contains the connection settings of a source cluster. No response includes it.
 type MirrorSource struct {
 	Brokers     []string `json:"brokers"`
@@ -34,14 +39,16 @@ type MirrorSource struct {
 // MirrorOptions selects the data of a mirror. Patterns are regular expressions that must match a
 // whole name.
 type MirrorOptions struct {
-	Topics         string `json:"topics"`
-	ExcludeTopics  string `json:"exclude_topics"`
-	Groups         string `json:"groups"`
-	ExcludeGroups  string `json:"exclude_groups"`
-	ACLs           bool   `json:"acls"`
-	FollowLogStart bool   `json:"follow_log_start"`
-	BytesPerSecond int64  `json:"bytes_per_second"` // per node; 0 is unlimited
-	SyncIntervalMS int64  `json:"sync_interval_ms"` // 0 selects the default
+	Topics        string `json:"topics"`
+	ExcludeTopics string `json:"exclude_topics"`
+	Groups        string `json:"groups"`
+	ExcludeGroups string `json:"exclude_groups"`
+	// ACLs is always set in a response. If a request omits it, a creation fails for a source with
+	// ACLs, and an update retains the current value.
+	ACLs           *bool `json:"acls,omitempty"`
+	FollowLogStart bool  `json:"follow_log_start"`
+	BytesPerSecond int64 `json:"bytes_per_second"` // per node; 0 is unlimited
+	SyncIntervalMS int64 `json:"sync_interval_ms"` // 0 selects the default
 	// StartTimeMS, unless it is 0, is the Unix time of the first record to copy. It does not apply
 	// to compacted topics.
 	StartTimeMS int64 `json:"start_time_ms,omitempty"`

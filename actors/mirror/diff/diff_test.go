@@ -302,3 +302,10 @@ func TestCheckCoordinators(t *testing.T) {
 		}
 	}
 }
+
+func TestSourceWithoutACLAPIOnlyWarns(t *testing.T) {
+	s := Reader{Remote: fakeRemote{aclErr: source.ErrNoACLAPI}}.read(t.Context(), "source")
+	if len(s.Findings) != 1 || s.Findings[0].Blocking || !s.ACLsUnknown {
+		t.Errorf("got findings %+v and ACLsUnknown %t, want one warning and unknown ACLs", s.Findings, s.ACLsUnknown)
+	}
+}

@@ -302,10 +302,14 @@ func (r Reader) read(ctx context.Context, role string) (s Snapshot) {
 
 	s.ACLs, err = r.Remote.ACLs(ctx)
 	s.ACLsUnknown = err != nil
-	if errors.Is(err, kerr.ClusterAuthorizationFailed) {
+	switch {
+	case errors.Is(err, source.ErrNoACLAPI):
+		s.Findings.Addf(Visibility, false, role,
+			"does not support DescribeAcls, so ACLs are not compared: check who can access the topics")
+	case errors.Is(err, kerr.ClusterAuthorizationFailed):
 		s.Findings.Addf(Visibility, true, role,
 			"the ACLs are hidden, and groups and topics may be hidden too: grant Describe on the cluster")
-	} else if err != nil {
+	case err != nil:
 		s.Findings.Addf(Incomplete, true, role, "%.500v", err)
 	}
 	return s

@@ -131,7 +131,7 @@ func Check(ctx context.Context, c source.Client, o CheckOptions) (*Inspection, e
 	}
 
 	if from.ACLsUnknown && o.ACLs {
-		i.blockf("cluster", "--acls requires Describe on the cluster")
+		i.blockf("cluster", "--acls requires the DescribeAcls API and Describe on the cluster")
 	}
 	i.checkUsers(ctx, c, from.ACLs)
 	return i, ctx.Err()

@@ -31,6 +31,10 @@ type Failback struct {
 	// Registry is the primary's built-in registry, which receives the schemas that it lacks. If it is
 	// nil, those schemas are reported as conflicts.
 	Registry *sr.Client
+	// ACLs, if set, selects whether a new mirror copies ACLs. Otherwise it does so if the promoted
+	// mirror did. If that mirror did not, Run rejects a primary with ACLs, which may be newer.
+	ACLs *bool
+	Warn func(message string) // see mirror.Definition
 }
 
 // ErrDiverged reports divergent records that cannot be saved.
@@ -129,8 +133,13 @@ func (f Failback) fence(ctx context.Context, s survey) (mirror.Status, error) {
 		options.StartTimeMS = 0
 		options.ReplicationFactor = 0
 		options.TopicConfigs = nil
+		if f.ACLs != nil {
+			options.ACLs = *f.ACLs
+		}
+
 		err := f.Admin.Create(ctx, f.Name, mirror.Definition{
 			Source: &f.Primary, Options: &options, SourceClusterID: f.Cutover.ClusterID, Paused: true,
+			ACLsUnspecified: f.ACLs == nil && !options.ACLs, Warn: f.Warn,
 		})
 		if err != nil {
 			return mirror.Status{}, err

@@ -51,7 +51,9 @@ func (b slowBroker) serve(conn net.Conn) {
 		if kmsg.Key(binary.BigEndian.Uint16(request)) == kmsg.ApiVersions {
 			response = &kmsg.ApiVersionsResponse{
 				Version: int16(binary.BigEndian.Uint16(request[2:])),
-				ApiKeys: []kmsg.ApiVersionsResponseApiKey{{ApiKey: int16(kmsg.Fetch), MaxVersion: fetchVersion}},
+				ApiKeys: []kmsg.ApiVersionsResponseApiKey{
+					{ApiKey: int16(kmsg.Produce)}, {ApiKey: int16(kmsg.Fetch), MaxVersion: fetchVersion},
+				},
 			}
 		}
 

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -101,6 +102,15 @@ func normalizeSetting(name, value string) string {
 // ACLs returns all ACLs. The result is nil only if the cluster has no authorizer.
 func (c Client) ACLs(ctx context.Context) ([]metadata.ACL, error) { return ReadACLs(ctx, c) }
 
+// ErrNoACLAPI means that a cluster's access rules cannot be read with any permissions.
+var ErrNoACLAPI = errors.New("the cluster does not support DescribeAcls")
+
+// isUnsupportedRequest reports whether the broker lacks the API of a failed request. franz-go does
+// not export its error for an API that ApiVersions omits.
+func isUnsupportedRequest(err error) bool {
+	return errors.Is(err, kerr.UnsupportedVersion) || err != nil && strings.Contains(err.Error(), "broker is too old")
+}
+
 // ReadACLs implements Client.ACLs for any connection to a cluster.
 func ReadACLs(ctx context.Context, to kmsg.Requestor) ([]metadata.ACL, error) {
 	req := kmsg.NewPtrDescribeACLsRequest()
@@ -115,6 +125,9 @@ func ReadACLs(ctx context.Context, to kmsg.Requestor) ([]metadata.ACL, error) {
 	}
 	if errors.Is(err, kerr.SecurityDisabled) {
 		return nil, nil
+	}
+	if isUnsupportedRequest(err) {
+		return nil, ErrNoACLAPI
 	}
 	if err != nil {
 		return nil, fmt.Errorf("read the ACLs, which requires Describe on the cluster: %w", err)

@@ -23,6 +23,9 @@ func ToMirrorDefinition(d mirror.Definition) adminapi.MirrorDefinition {
 
 	if d.Options != nil {
 		out.Options = new(toMirrorOptions(*d.Options))
+		if d.ACLsUnspecified {
+			out.Options.ACLs = nil
+		}
 	}
 	return out
 }
@@ -39,13 +42,14 @@ func fromMirrorDefinition(d adminapi.MirrorDefinition) mirror.Definition {
 
 	if d.Options != nil {
 		out.Options = new(fromMirrorOptions(*d.Options))
+		out.ACLsUnspecified = d.Options.ACLs == nil
 	}
 	return out
 }
 
 func toMirrorOptions(o metadata.MirrorOptions) adminapi.MirrorOptions {
 	return adminapi.MirrorOptions{
-		Topics: o.Topics, ExcludeTopics: o.ExcludeTopics, Groups: o.Groups, ACLs: o.ACLs,
+		Topics: o.Topics, ExcludeTopics: o.ExcludeTopics, Groups: o.Groups, ACLs: &o.ACLs,
 		FollowLogStart: o.FollowLogStart, BytesPerSecond: o.BytesPerSecond, SyncIntervalMS: o.SyncIntervalMS,
 		StartTimeMS: o.StartTimeMS, ReplicationFactor: o.ReplicationFactor, TopicConfigs: o.TopicConfigs,
 		ExcludeGroups: o.ExcludeGroups,
@@ -54,7 +58,7 @@ func toMirrorOptions(o metadata.MirrorOptions) adminapi.MirrorOptions {
 
 func fromMirrorOptions(o adminapi.MirrorOptions) metadata.MirrorOptions {
 	return metadata.MirrorOptions{
-		Topics: o.Topics, ExcludeTopics: o.ExcludeTopics, Groups: o.Groups, ACLs: o.ACLs,
+		Topics: o.Topics, ExcludeTopics: o.ExcludeTopics, Groups: o.Groups, ACLs: o.ACLs != nil && *o.ACLs,
 		FollowLogStart: o.FollowLogStart, BytesPerSecond: o.BytesPerSecond, SyncIntervalMS: o.SyncIntervalMS,
 		StartTimeMS: o.StartTimeMS, ReplicationFactor: o.ReplicationFactor, TopicConfigs: o.TopicConfigs,
 		ExcludeGroups: o.ExcludeGroups,

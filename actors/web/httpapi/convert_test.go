@@ -4,6 +4,7 @@ import (
 	"reflect"
 	"testing"
 
+	"github.com/troupe-mq/troupe/actors/mirror"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
@@ -28,6 +29,7 @@ func fill(v reflect.Value, counter *int) {
 		fill(v.Index(1), counter)
 	case reflect.Map:
 		v.Set(reflect.MakeMap(v.Type()))
+	case reflect.Func: // A callback is not part of a request.
 	case reflect.Bool:
 		v.SetBool(true)
 	default:
@@ -35,10 +37,16 @@ func fill(v reflect.Value, counter *int) {
 	}
 }
 
-func checkRoundTrip[Internal, Public any](t *testing.T, to func(Internal) Public, from func(Public) Internal) {
+// checkRoundTrip converts a filled value, after applying the adjustments to it.
+func checkRoundTrip[Internal, Public any](
+	t *testing.T, to func(Internal) Public, from func(Public) Internal, adjustments ...func(*Internal),
+) {
 	t.Helper()
 	var want Internal
 	fill(reflect.ValueOf(&want).Elem(), new(int))
+	for _, adjust := range adjustments {
+		adjust(&want)
+	}
 	if got := from(to(want)); !reflect.DeepEqual(got, want) {
 		t.Errorf("%T round trip:\ngot  %#v\nwant %#v", want, got, want)
 	}
@@ -46,6 +54,9 @@ func checkRoundTrip[Internal, Public any](t *testing.T, to func(Internal) Public
 
 // The CLI acts on the converted values, so a field that is added to only one side is a bug.
 func TestMirrorTypesRoundTrip(t *testing.T) {
-	checkRoundTrip(t, ToMirrorDefinition, fromMirrorDefinition)
+	withChoice := func(d *mirror.Definition) { d.ACLsUnspecified = false }
+	withoutChoice := func(d *mirror.Definition) { d.Options.ACLs = false }
+	checkRoundTrip(t, ToMirrorDefinition, fromMirrorDefinition, withChoice)
+	checkRoundTrip(t, ToMirrorDefinition, fromMirrorDefinition, withoutChoice)
 	checkRoundTrip(t, toMirrorStatus, FromMirrorStatus)
 }

@@ -28,7 +28,11 @@ func registerMirrorRoutes(m *httplimit.Mux, a mirror.Admin, g *httpauth.Gate) {
 	for route, handler := range map[string]http.HandlerFunc{
 		"POST /admin/mirror/create": mirrorHandler(
 			func(ctx context.Context, name string, d adminapi.MirrorDefinition) (any, error) {
-				return struct{}{}, a.Create(ctx, name, fromMirrorDefinition(d))
+				var created adminapi.MirrorCreation
+				definition := fromMirrorDefinition(d)
+				definition.Warn = func(message string) { created.Warnings = append(created.Warnings, message) }
+				err := a.Create(ctx, name, definition)
+				return created, err
 			}),
 		"POST /admin/mirror/update": mirrorHandler(
 			func(ctx context.Context, name string, d adminapi.MirrorDefinition) (any, error) {

@@ -165,8 +165,11 @@ func (e *Env) withFailback(f *migration.Failback, c *cobra.Command) *cobra.Comma
 	var flags cli.SourceFlags
 	var approval cli.Approval
 	var report string
+	var acls bool
 
 	flags.AddFlags(c)
+	c.Flags().BoolVar(&acls, "acls", false,
+		"add the source's ACLs; if it has any, specify true or false, unless the promoted mirror used --acls")
 	approval.AddFlags(c)
 	c.Flags().StringVar(&report, "cutover", "", "file with the JSON status of the promoted mirror")
 	_ = c.MarkFlagRequired("cutover") // The flag exists.
@@ -190,6 +193,10 @@ func (e *Env) withFailback(f *migration.Failback, c *cobra.Command) *cobra.Comma
 		}
 		defer local.Close()
 
+		if c.Flags().Changed("acls") {
+			f.ACLs = &acls
+		}
+		f.Warn = warnTo(p)
 		f.Name = name
 		f.Admin = e.Admin
 		f.Local = source.Client{Client: local}

@@ -172,9 +172,14 @@ func (d *definitionFlags) applyOverrides(o *metadata.MirrorOptions) error {
 	return nil
 }
 
-func (e *Env) createCommand() *cobra.Command {
+// warnTo returns a mirror.Definition.Warn that prints to p.
+func warnTo(p *cli.Printer) func(string) {
+	return func(message string) { p.Notef("warning: %s", cli.Sanitize(message)) }
+}
+
+func (e *Env) createCommand() (c *cobra.Command) {
 	var d definitionFlags
-	c := e.changeCommand("create", "created", "Create a mirror and start copying",
+	c = e.changeCommand("create", "created", "Create a mirror and start copying",
 		func(ctx context.Context, name string) error {
 			from, err := d.source.Resolve()
 			if err != nil {
@@ -185,9 +190,16 @@ func (e *Env) createCommand() *cobra.Command {
 			if err := d.applyOverrides(&d.options); err != nil {
 				return err
 			}
-			return e.Admin.Create(ctx, name, mirror.Definition{Source: &from, Options: &d.options})
+			return e.Admin.Create(ctx, name, mirror.Definition{
+				Source: &from, Options: &d.options, ACLsUnspecified: !c.Flags().Changed("acls"),
+				Warn: warnTo(cli.NewPrinter(c, e.format)),
+			})
 		})
+
+	c.Long = `If the source has ACLs, you must choose: --acls copies them, and with --acls=false, only the ACLs of
+this cluster protect the copied records.`
 	c.Example = `  troupe mirror create old --source old.example:9092
+  troupe mirror create old --source old.example:9092 --acls
   troupe mirror create old --source old.example:9092 --start-time 72h --replication-factor 3
   troupe mirror create old --source old.example:9092 --topic-config remote.storage.enable=true`
 	d.addFlags(c)
