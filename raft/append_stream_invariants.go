@@ -7,8 +7,8 @@ import (
 	"github.com/troupe-mq/troupe/storage/invariants"
 )
 
-// assertStreams asserts the invariants of the append streams at the end of a Ready. It does not read
-// the log, which would change the cache.
+// assertStreams asserts the invariants of the append streams at the end of a Ready. It does not
+// read the log, which would change the cache.
 func (r *Replica) assertStreams() {
 	if !invariants.Enabled() || len(r.streams.all) == 0 {
 		return
@@ -26,7 +26,7 @@ func (r *Replica) assertStreams() {
 	}
 }
 
-// assertState asserts the documented relations of a stream's fields. last is the leader's last index.
+// assertState asserts the relations between a stream's fields. last is the leader's last index.
 func (s *appendStream) assertState(last uint64) {
 	p := &s.progress
 
@@ -43,8 +43,8 @@ func (s *appendStream) assertState(last uint64) {
 	}
 }
 
-// assertUnsent asserts that entries directly follow index previous, and that the stream has sent none
-// of them since it was last rewound.
+// assertUnsent asserts that entries directly follow index previous, and that the stream has sent
+// none of them since it was last rewound.
 func (s *appendStream) assertUnsent(previous uint64, entries []*raftpb.Entry) {
 	if !invariants.Enabled() {
 		return

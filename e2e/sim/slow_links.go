@@ -191,7 +191,7 @@ func (r *recovery) saturate() {
 	r.checkNothingRepeated(written)
 }
 
-// overloadSharedLink fills the window with small appends, so that quiet partitions need permits too.
+// overloadSharedLink fills the window with small appends, so that quiet partitions need permits.
 func (r *recovery) overloadSharedLink() {
 	const recordBytes = 16 << 10
 	busy := r.createTopic("busy", 24, sourceNode, slowNode)
