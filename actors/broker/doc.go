@@ -14,8 +14,9 @@
 //	err = b.Stop(ctx)
 //
 // A broker has the same defaults and startup checks as "troupe server". It rejects writes when free disk
-// space is low, scrubs stored data and erases deleted records; see [Disk]. A new broker fails to start
-// if an externally reachable listener has no authentication, unless Config.Insecure is set.
+// space is low, scrubs stored data and erases deleted records; see [Disk]. A broker with a new or
+// secured data directory fails to start if an externally reachable listener has no authentication,
+// unless Config.Insecure is set.
 //
 // A process can run several brokers. The package has no global state, and a stopped broker releases
 // all of its resources. Mutual TLS between nodes, the audit log and OTLP export are available only
