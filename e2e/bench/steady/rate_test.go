@@ -29,8 +29,8 @@ func TestRateVariationExcludesWarmUpAndRetainsShortPeaks(t *testing.T) {
 		t.Errorf("p99 over time is %v, want %v", got, want)
 	}
 	for _, want := range []string{
-		"worst ÷ median p99 of the 10 s windows | 4 |  | ≤ 3: **missed** |",
-		"peak ÷ median memory | 1.25 |  | ≤ 1.3: met |",
+		"worst ÷ median p99 of the 10 s windows | 4 |  |\n",
+		"peak ÷ median memory | 1.25 |  |\n",
 	} {
 		if !strings.Contains(c.markdown(), want) {
 			t.Errorf("table lacks %q:\n%s", want, c.markdown())

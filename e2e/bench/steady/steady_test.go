@@ -9,8 +9,6 @@ import (
 	"strings"
 	"testing"
 	"time"
-
-	"github.com/troupe-mq/troupe/e2e/internal/volume"
 )
 
 func TestSteadyStateRequiresAgreeingWindows(t *testing.T) {
@@ -64,8 +62,8 @@ func TestComparisonResumesMissingRuns(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, want := range []string{
-		"| 20 (10–90) | 10 (5–11) | 0.5× | ≥ 1.3×: **missed** |",
-		"|  | 0.5 (0.5–0.5) |  |  |", // no verdict without a baseline
+		"| 20 (10–90) | 10 (5–11) | 0.5× |\n",
+		"|  | 0.5 (0.5–0.5) |  |\n", // no ratio without a baseline
 	} {
 		if !strings.Contains(c.markdown(), want) {
 			t.Errorf("table lacks %q:\n%s", want, c.markdown())
@@ -111,21 +109,6 @@ func TestComparisonNamesAndDoesNotMixJavaVersions(t *testing.T) {
 	o.javaVersion = "openjdk 17.0.15"
 	if o.runRounds(t.Context(), execute) == nil {
 		t.Error("results of different Java versions were combined")
-	}
-}
-
-func TestColdReadGoalDependsOnVolume(t *testing.T) {
-	c := &comparison{Runs: []*run{
-		{System: kafka, Values: map[string]float64{"backlog.cold": 100}},
-		{System: troupe, Values: map[string]float64{"backlog.cold": 80}},
-	}}
-	if page := c.markdown(); !strings.Contains(page, "≥ 0.75×: met") {
-		t.Errorf("0.8× does not meet the goal on a local disk:\n%s", page)
-	}
-
-	c.Options.Volume = &volume.Model{}
-	if page := c.markdown(); !strings.Contains(page, "≥ 1×: **missed**") {
-		t.Errorf("0.8× does not miss the goal on modeled volumes:\n%s", page)
 	}
 }
 

@@ -9,76 +9,67 @@ import (
 // row is a line of the comparison table.
 type row struct {
 	key, title string
-	goal       goal
+	scale      rowScale
 }
 
-// goal bounds Troupe's median. The zero value is no goal.
-type goal struct {
-	min, max   float64
-	absolute   bool    // otherwise the bound is relative to Kafka without fsync
-	modeledMin float64 // replaces min on modeled volumes, unless it is 0
-}
+// rowScale selects whether a row is compared with Kafka's.
+type rowScale int
 
-// Troupe verifies every record that it reads, whereas Kafka uses sendfile for plaintext clients.
-// Troupe can therefore match Kafka only where the volume limits both, and cached reads have no
-// goal.
-var coldReadGoal = goal{min: 0.75, modeledMin: 1}
-
-// Bulk throughput also meets its goal if the replicas on one disk reach minDiskShare percent of its
-// overwrite limit.
 const (
-	diskShareKey = "bulk.disk-share"
-	minDiskShare = 85
+	withRatio rowScale = iota
+	noRatio            // the value describes the disk, or is itself a ratio
 )
+
+const diskShareKey = "bulk.disk-share"
 
 func memoryRow(load, title string) row {
 	return row{
 		key:   load + ".resident",
 		title: "Resident memory of three nodes, " + title + ", MiB",
-		goal:  goal{max: 0.33},
+		scale: withRatio,
 	}
 }
 
 var rows = []row{
-	{"disk.append", "Disk limit, append, MiB/s", goal{absolute: true}},
-	{"disk.overwrite", "Disk limit, overwrite, MiB/s", goal{absolute: true}},
-	{"disk.latency", "Disk latency, synchronous 4 KiB overwrite, p50, ms", goal{absolute: true}},
-	{"bulk.initial", "Saturating produce, first 2 windows (not warmed up), MiB/s", goal{}},
-	{"bulk.steady", "Saturating produce, retention active, MiB/s", goal{min: 1.3}},
-	{diskShareKey, "Throughput of the replicas on one disk, % of the overwrite limit", goal{}},
-	{"bulk.sustained", "Throughput with retention ÷ initial throughput", goal{absolute: true}},
-	{"bulk.cpu", "Broker CPU time with retention, s/GiB", goal{max: 0.6}},
-	{"partitions.steady", "1,000 saturated partitions, MiB/s", goal{min: 3}},
-	{"partitions.cpu", "1,000 saturated partitions, broker CPU time, s/GiB", goal{}},
-	{"partitions.writes", "1,000 saturated partitions, disk writes per node ÷ produced bytes", goal{}},
-	{"json.rate", "Compressed JSON, records/s delivered to two consumers", goal{}},
-	{"json.p50", "Compressed JSON, end-to-end p50, ms", goal{}},
-	{"json.p99", "Compressed JSON, end-to-end p99, ms", goal{max: 0.5}},
-	{"tls.steady", "TLS, saturating produce, MiB/s", goal{}},
-	{"tls.consumed", "TLS, concurrent consumer, MiB/s", goal{}},
-	{"tls.cpu", "TLS, broker CPU time, s/GiB produced", goal{}},
-	{"java.produced", "Java producer tool, MiB/s", goal{}},
-	{"java.p50", "Java producer tool, p50, ms", goal{}},
-	{"java.p99", "Java producer tool, p99, ms", goal{}},
-	{"java.consumed", "Java consumer tool, MiB/s", goal{}},
-	{"low-rate.p50", "Low-rate topic during saturation, p50, ms", goal{}},
-	{"low-rate.p99", "Low-rate topic during saturation, p99, ms", goal{}},
-	{"low-rate.cold", "Cold read of the low-rate topic, MiB/s", coldReadGoal},
-	{"low-rate.amplification", "Cold read of the low-rate topic, disk reads ÷ size", goal{max: 1.5, absolute: true}},
-	{"backlog.amplification", "Cold read of the backlog, disk reads ÷ size", goal{max: 1.5, absolute: true}},
-	{"backlog.cold", "Backlog of small batches, cold, MiB/s", coldReadGoal},
-	{"backlog.cached", "Backlog of small batches, cached, MiB/s", goal{}},
-	{"backlog.cpu", "Backlog of small batches, cached, broker CPU time, s/GiB", goal{}},
-	{"backlog-tls.cached", "Backlog of small batches, cached, TLS, MiB/s", goal{}},
-	{"backlog-tls.cpu", "Backlog of small batches, cached, TLS, broker CPU time, s/GiB", goal{}},
-	{"sequential.p50", "One record at a time, p50, ms", goal{max: 1}},
-	{"sequential.p99", "One record at a time, p99, ms", goal{}},
-	{"rate.p50", "2,000 records/s, p50, ms", goal{}},
-	{"rate.p99", "2,000 records/s, p99, ms", goal{}},
-	{"rate.worst-p99", "2,000 records/s, worst p99 of the 10 s windows, ms", goal{}},
-	{"rate.p99-variation", "2,000 records/s, worst ÷ median p99 of the 10 s windows", goal{max: 3, absolute: true}},
-	{"rate.memory-variation", "2,000 records/s, peak ÷ median memory", goal{max: 1.3, absolute: true}},
-	{"crash.stall", "Longest producer stall after a node is killed, s", goal{}},
+	{"disk.append", "Disk limit, append, MiB/s", noRatio},
+	{"disk.overwrite", "Disk limit, overwrite, MiB/s", noRatio},
+	{"disk.latency", "Disk latency, synchronous 4 KiB overwrite, p50, ms", noRatio},
+	{"bulk.initial", "Saturating produce, first 2 windows (not warmed up), MiB/s", withRatio},
+	{"bulk.steady", "Saturating produce, retention active, MiB/s", withRatio},
+	{diskShareKey, "Throughput of the replicas on one disk, % of the overwrite limit", withRatio},
+	{"bulk.sustained", "Throughput with retention ÷ initial throughput", noRatio},
+	{"bulk.cpu", "Broker CPU time with retention, s/GiB", withRatio},
+	{"partitions.steady", "1,000 saturated partitions, MiB/s", withRatio},
+	{"partitions.cpu", "1,000 saturated partitions, broker CPU time, s/GiB", withRatio},
+	{"partitions.writes", "1,000 saturated partitions, disk writes per node ÷ produced bytes", withRatio},
+	{"json.rate", "Compressed JSON, records/s delivered to two consumers", withRatio},
+	{"json.p50", "Compressed JSON, end-to-end p50, ms", withRatio},
+	{"json.p99", "Compressed JSON, end-to-end p99, ms", withRatio},
+	{"tls.steady", "TLS, saturating produce, MiB/s", withRatio},
+	{"tls.consumed", "TLS, concurrent consumer, MiB/s", withRatio},
+	{"tls.cpu", "TLS, broker CPU time, s/GiB produced", withRatio},
+	{"java.produced", "Java producer tool, MiB/s", withRatio},
+	{"java.p50", "Java producer tool, p50, ms", withRatio},
+	{"java.p99", "Java producer tool, p99, ms", withRatio},
+	{"java.consumed", "Java consumer tool, MiB/s", withRatio},
+	{"low-rate.p50", "Low-rate topic during saturation, p50, ms", withRatio},
+	{"low-rate.p99", "Low-rate topic during saturation, p99, ms", withRatio},
+	{"low-rate.cold", "Cold read of the low-rate topic, MiB/s", withRatio},
+	{"low-rate.amplification", "Cold read of the low-rate topic, disk reads ÷ size", noRatio},
+	{"backlog.amplification", "Cold read of the backlog, disk reads ÷ size", noRatio},
+	{"backlog.cold", "Backlog of small batches, cold, MiB/s", withRatio},
+	{"backlog.cached", "Backlog of small batches, cached, MiB/s", withRatio},
+	{"backlog.cpu", "Backlog of small batches, cached, broker CPU time, s/GiB", withRatio},
+	{"backlog-tls.cached", "Backlog of small batches, cached, TLS, MiB/s", withRatio},
+	{"backlog-tls.cpu", "Backlog of small batches, cached, TLS, broker CPU time, s/GiB", withRatio},
+	{"sequential.p50", "One record at a time, p50, ms", withRatio},
+	{"sequential.p99", "One record at a time, p99, ms", withRatio},
+	{"rate.p50", "2,000 records/s, p50, ms", withRatio},
+	{"rate.p99", "2,000 records/s, p99, ms", withRatio},
+	{"rate.worst-p99", "2,000 records/s, worst p99 of the 10 s windows, ms", withRatio},
+	{"rate.p99-variation", "2,000 records/s, worst ÷ median p99 of the 10 s windows", noRatio},
+	{"rate.memory-variation", "2,000 records/s, peak ÷ median memory", noRatio},
+	{"crash.stall", "Longest producer stall after a node is killed, s", withRatio},
 	memoryRow("bulk", "saturating produce"),
 	memoryRow("partitions", "1,000 partitions"),
 	memoryRow("json", "compressed JSON"),
@@ -89,43 +80,18 @@ var rows = []row{
 	memoryRow("rate", "2,000 records/s"),
 	memoryRow("txn-20", "transactions"),
 	memoryRow("commit", "offset commits"),
-	{"uniform.reads", "Disk reads with uniform retention, % of writes", goal{max: 10, absolute: true}},
-	{"mixed.reads", "Disk reads with mixed retention, % of writes", goal{}},
-	{"bulk.writes", "Disk writes per node ÷ produced bytes", goal{}},
-	{"disk", "Disk usage of the largest saturated node, MiB", goal{}},
-	{"txn-1.rate", "Transactions per second, 1 producer", goal{}},
-	{"txn-1.p50", "Transaction commit, 1 producer, p50, ms", goal{}},
-	{"txn-20.rate", "Transactions per second, 20 producers", goal{}},
-	{"txn-20.p99", "Transaction commit, 20 producers, p99, ms", goal{}},
-	{"commit.p50", "Offset commit, p50, ms", goal{}},
-	{"commit.p99", "Offset commit, p99, ms", goal{}},
-	{"group.join", "Rebalance after 100 members join, s", goal{}},
-	{"group.leave", "Rebalance after 1 of 100 members leaves, s", goal{}},
-}
-
-// evaluate returns the ratio and goal cells. A cell is empty if it needs a missing measurement.
-func (g goal) evaluate(values, baseline []float64) (ratio, verdict string) {
-	if len(values) == 0 {
-		return "", ""
-	}
-
-	value := median(values)
-	unit := ""
-	if len(baseline) > 0 && median(baseline) > 0 && !g.absolute {
-		value /= median(baseline)
-		unit = "×"
-		ratio = formatNumber(value) + unit
-	}
-
-	switch {
-	case unit == "" && !g.absolute:
-		// A relative goal has no verdict without a baseline.
-	case g.min > 0:
-		verdict = fmt.Sprintf("≥ %g%s: %s", g.min, unit, formatVerdict(value >= g.min))
-	case g.max > 0:
-		verdict = fmt.Sprintf("≤ %g%s: %s", g.max, unit, formatVerdict(value <= g.max))
-	}
-	return ratio, verdict
+	{"uniform.reads", "Disk reads with uniform retention, % of writes", noRatio},
+	{"mixed.reads", "Disk reads with mixed retention, % of writes", withRatio},
+	{"bulk.writes", "Disk writes per node ÷ produced bytes", withRatio},
+	{"disk", "Disk usage of the largest saturated node, MiB", withRatio},
+	{"txn-1.rate", "Transactions per second, 1 producer", withRatio},
+	{"txn-1.p50", "Transaction commit, 1 producer, p50, ms", withRatio},
+	{"txn-20.rate", "Transactions per second, 20 producers", withRatio},
+	{"txn-20.p99", "Transaction commit, 20 producers, p99, ms", withRatio},
+	{"commit.p50", "Offset commit, p50, ms", withRatio},
+	{"commit.p99", "Offset commit, p99, ms", withRatio},
+	{"group.join", "Rebalance after 100 members join, s", withRatio},
+	{"group.leave", "Rebalance after 1 of 100 members leaves, s", withRatio},
 }
 
 var systemTitles = map[string]string{
@@ -142,18 +108,15 @@ func (c *comparison) values(system, key string) (values []float64) {
 	return values
 }
 
-// evaluate returns the ratio and goal cells of a Troupe system.
-func (c *comparison) evaluate(system string, r row) (ratio, verdict string) {
-	if c.Options.Volume != nil && r.goal.modeledMin > 0 {
-		r.goal.min = r.goal.modeledMin
+// formatRatio returns the median of system divided by that of baseline. It returns an empty cell if
+// the row has no ratio or a measurement is missing.
+func (c *comparison) formatRatio(r row, system, baseline string) string {
+	values, baseValues := c.values(system, r.key), c.values(baseline, r.key)
+	isMeasured := len(values) > 0 && len(baseValues) > 0 && median(baseValues) > 0
+	if r.scale == noRatio || !isMeasured {
+		return ""
 	}
-
-	ratio, verdict = r.goal.evaluate(c.values(system, r.key), c.values(kafka, r.key))
-	shares := c.values(system, diskShareKey)
-	if r.key == "bulk.steady" && len(shares) > 0 && median(shares) >= minDiskShare {
-		verdict = fmt.Sprintf("≥ %d%% of the overwrite limit: met", minDiskShare)
-	}
-	return ratio, verdict
+	return formatNumber(median(values)/median(baseValues)) + "×"
 }
 
 func (c *comparison) markdown() string {
@@ -170,7 +133,7 @@ func (c *comparison) markdown() string {
 	}
 	modes := slices.DeleteFunc([]string{troupe, troupeBadger}, func(s string) bool { return counts[s] == 0 })
 	for _, s := range modes {
-		header = append(header, systemTitles[s]+" ÷ Kafka", "Goal")
+		header = append(header, systemTitles[s]+" ÷ Kafka")
 	}
 	hasFsyncRatio := counts[troupe] > 0 && counts[kafkaFsync] > 0
 	if hasFsyncRatio {
@@ -186,12 +149,10 @@ func (c *comparison) markdown() string {
 
 		if strings.Join(cells, "") != "" {
 			for _, s := range modes {
-				ratio, verdict := c.evaluate(s, r)
-				cells = append(cells, ratio, verdict)
+				cells = append(cells, c.formatRatio(r, s, kafka))
 			}
 			if hasFsyncRatio {
-				ratio, _ := r.goal.evaluate(c.values(troupe, r.key), c.values(kafkaFsync, r.key))
-				cells = append(cells, ratio)
+				cells = append(cells, c.formatRatio(r, troupe, kafkaFsync))
 			}
 			table = append(table, append([]string{r.title}, cells...))
 		}
