@@ -89,7 +89,8 @@ func (r *report) render(failed bool) []byte {
 	m.paragraph("`./task qualify` generates this report. " +
 		"[Test suites](../internals/test-suites.md#release-qualification)\n" +
 		"describes the workload, the checks and their limits.")
-	r.renderSummary(&m, failed || !r.completed)
+	failed = failed || !r.completed
+	r.renderSummary(&m, failed)
 	m.paragraph("## Results")
 	m.paragraph("The standby is the promoted mirror. Records are the acknowledged events and jobs, which must\n" +
 		"have their original offsets. The Debezium changes and the Streams results must match the table.")
@@ -100,6 +101,15 @@ func (r *report) render(failed bool) []byte {
 	m.counts("Event", r.counts)
 	m.counts("Fault", r.faults)
 	r.renderResources(&m)
+
+	// The timeline helps to diagnose a failure. A report that passed is published without it.
+	if failed {
+		r.renderTimeline(&m)
+	}
+	return m.Bytes()
+}
+
+func (r *report) renderTimeline(m *markdown) {
 	m.paragraph("## Timeline")
 	m.paragraph("Recovery lasts from the end of a fault until all applications have progressed " +
 		"and both clusters are healthy.")
@@ -107,7 +117,6 @@ func (r *report) render(failed bool) []byte {
 	for _, e := range r.events {
 		m.row(e.elapsed, e.text)
 	}
-	return m.Bytes()
 }
 
 func (r *report) renderSummary(m *markdown, failed bool) {
