@@ -1,6 +1,7 @@
 package raft
 
 import (
+	"errors"
 	"fmt"
 
 	"go.etcd.io/raft/v3/raftpb"
@@ -72,9 +73,11 @@ func (d *logDownload) windowChunks() int {
 // payload is complete or etcd/raft does not need the snapshot.
 func (r *Replica) handleSnapshot(m *raftpb.Message) error {
 	p, err := parsePayload(m.GetSnapshot().GetData())
+	if errors.Is(err, storage.ErrUpgradeRequired) {
+		return err
+	}
 	if err != nil {
-		// Drop a snapshot in a newer format. The leader retries until this node is upgraded.
-		return nil
+		return nil // The leader sends the snapshot again.
 	}
 	if err := r.checkSnapshotDivergence(m); err != nil {
 		return err

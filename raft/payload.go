@@ -3,6 +3,7 @@ package raft
 import (
 	"encoding/binary"
 	"errors"
+	"fmt"
 
 	"go.etcd.io/raft/v3/raftpb"
 
@@ -28,7 +29,7 @@ const (
 	payloadHeaderSize = 21
 )
 
-var errUnknownFormat = errors.New("raft: malformed or unsupported snapshot encoding")
+var errMalformedPayload = errors.New("raft: malformed snapshot")
 
 // isComplete reports whether the payload contains the entire log up to the snapshot index at.
 func (p *snapshotPayload) isComplete(at uint64) bool {
@@ -43,13 +44,18 @@ func (p *snapshotPayload) encode() []byte {
 	return appendEntries(append(b, p.machine...), p.entries)
 }
 
+// parsePayload reverses encode. The error for a newer version matches storage.ErrUpgradeRequired.
 func parsePayload(b []byte) (p snapshotPayload, err error) {
+	if len(b) > 0 && b[0] > payloadVersion {
+		return p, storage.UpgradeRequiredError(
+			fmt.Sprintf("raft: unsupported snapshot version %d: upgrade this node", b[0]))
+	}
 	if len(b) < payloadHeaderSize || b[0] != payloadVersion {
-		return p, errUnknownFormat
+		return p, errMalformedPayload
 	}
 	machineBytes := binary.BigEndian.Uint32(b[17:])
 	if uint64(machineBytes) > uint64(len(b)-payloadHeaderSize) {
-		return p, errUnknownFormat
+		return p, errMalformedPayload
 	}
 
 	p.start = decodePosition(b[1:])
@@ -98,7 +104,7 @@ func parseEntries(b []byte, first uint64) ([]*raftpb.Entry, error) {
 		for i := range head {
 			v, n := binary.Uvarint(b)
 			if n <= 0 {
-				return nil, errUnknownFormat
+				return nil, errMalformedPayload
 			}
 			head[i] = v
 			b = b[n:]
@@ -108,7 +114,7 @@ func parseEntries(b []byte, first uint64) ([]*raftpb.Entry, error) {
 		term := head[1]
 		size := head[2]
 		if size > uint64(len(b)) {
-			return nil, errUnknownFormat
+			return nil, errMalformedPayload
 		}
 
 		e := &raftpb.Entry{

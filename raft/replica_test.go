@@ -372,3 +372,18 @@ func TestLearnerClearsUnresponsiveLeader(t *testing.T) {
 		t.Fatalf("got leader %d after heartbeats resumed, want 1", got)
 	}
 }
+
+// A replica that dropped the snapshot would lag forever without naming the cause.
+func TestNewerSnapshotRequiresUpgrade(t *testing.T) {
+	r := newSimGroup(t, 1, false).members[0].replica
+	err := r.Step(&raftpb.Message{
+		To: new(uint64(1)), From: new(uint64(2)), Type: raftpb.MsgSnap.Enum(), Term: new(uint64(99)),
+		Snapshot: &raftpb.Snapshot{Data: []byte{payloadVersion + 1}},
+	})
+	if err == nil {
+		_, err = r.Ready()
+	}
+	if !errors.Is(err, storage.ErrUpgradeRequired) {
+		t.Errorf("got %v, want %v", err, storage.ErrUpgradeRequired)
+	}
+}

@@ -151,6 +151,18 @@ var ErrClosed = errors.New("storage: closed")
 // format. Such a store is not corrupt, and must be left unchanged.
 var ErrUnsupportedFormat = errors.New("unsupported data directory format")
 
+// ErrUpgradeRequired is matched by the error for an intact log entry or snapshot that only a newer
+// build can interpret. The replica must be left unchanged, so that such a build can resume it.
+var ErrUpgradeRequired = errors.New("this build is too old")
+
+// UpgradeRequiredError is a detailed message that matches ErrUpgradeRequired.
+type UpgradeRequiredError string
+
+func (e UpgradeRequiredError) Error() string { return string(e) }
+
+// Is reports whether target is ErrUpgradeRequired.
+func (UpgradeRequiredError) Is(target error) bool { return target == ErrUpgradeRequired }
+
 // ErrNotFound is returned if a replica, checkpoint or node record does not exist.
 var ErrNotFound = errors.New("storage: not found")
 

@@ -7,6 +7,7 @@ import (
 
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/protocol/fairshare"
+	"github.com/troupe-mq/troupe/storage"
 )
 
 // commandVersion is the first byte of an encoded command; the rest is JSON.
@@ -36,18 +37,18 @@ func (c *Command) Encode() ([]byte, error) {
 }
 
 // Decode decodes the output of Encode. An unknown version or command type yields
-// ErrUpgradeRequired, because skipping the command would make this node's metadata diverge.
+// storage.ErrUpgradeRequired, because skipping the command would make this node's metadata diverge.
 func Decode(b []byte) (Command, error) {
 	var c Command
 	if len(b) == 0 || b[0] != commandVersion {
-		return c, upgradeRequiredError("metadata: unsupported command version: upgrade this node")
+		return c, storage.UpgradeRequiredError("metadata: unsupported command version: upgrade this node")
 	}
 
 	if err := Unmarshal(b[1:], &c); err != nil {
 		return c, fmt.Errorf("metadata: decode a command: %w", err)
 	}
 	if c.operation() == nil {
-		return c, upgradeRequiredError("metadata: unsupported command type: upgrade this node")
+		return c, storage.UpgradeRequiredError("metadata: unsupported command type: upgrade this node")
 	}
 
 	c.raw = b

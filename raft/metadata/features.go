@@ -1,7 +1,6 @@
 package metadata
 
 import (
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -9,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/troupe-mq/troupe/protocol"
+	"github.com/troupe-mq/troupe/storage"
 )
 
 // LevelRange is the inclusive range of feature levels that a build supports.
@@ -87,6 +87,20 @@ func (n *Node) supportedLevels(feature string) LevelRange {
 	return n.Features[feature]
 }
 
+// HighestSupportedLevel returns the highest level of a feature that all registered nodes support,
+// or 0 if no node is registered.
+func (i *Image) HighestSupportedLevel(feature string) int16 {
+	var levels []int16
+	for _, n := range i.Nodes {
+		levels = append(levels, n.supportedLevels(feature).Max)
+	}
+
+	if levels == nil {
+		return 0
+	}
+	return slices.Min(levels)
+}
+
 // checkNodeCompatible returns an error if n does not support the cluster's feature levels.
 func (i *Image) checkNodeCompatible(n *Node) *protocol.Error {
 	for _, name := range i.FeaturesInUse() {
@@ -101,19 +115,27 @@ func (i *Image) checkNodeCompatible(n *Node) *protocol.Error {
 	return nil
 }
 
-// checkBuildCompatible returns ErrUpgradeRequired if this build does not support the cluster's
-// feature levels. Continuing would make its image diverge.
+// checkBuildCompatible returns storage.ErrUpgradeRequired if this build does not support the
+// cluster's feature levels. Continuing would make its image diverge.
 func (i *Image) checkBuildCompatible() error {
 	for _, name := range i.FeaturesInUse() {
-		if level := i.Feature(name); !Features[name].contains(level) {
-			return errUnsupportedLevel(name, level)
+		if err := CheckLevel(name, i.Feature(name)); err != nil {
+			return err
 		}
 	}
 	return nil
 }
 
-// checkUnknownFeatures returns ErrUpgradeRequired if c enables a feature that this build lacks but
-// all node registrations support. The other nodes will apply such an update.
+// CheckLevel returns storage.ErrUpgradeRequired unless this build supports a feature's level.
+func CheckLevel(feature string, level int16) error {
+	if !Features[feature].contains(level) {
+		return errUnsupportedLevel(feature, level)
+	}
+	return nil
+}
+
+// checkUnknownFeatures returns storage.ErrUpgradeRequired if c enables a feature that this build
+// lacks but all node registrations support. The other nodes will apply such an update.
 func (i *Image) checkUnknownFeatures(c *UpdateFeatures) error {
 	for _, u := range c.Updates {
 		_, known := Features[u.Name]
@@ -135,19 +157,9 @@ func (i *Image) allNodesSupport(feature string, level int16) bool {
 	return len(i.Nodes) > 0
 }
 
-// ErrUpgradeRequired is matched by errors for an intact entry or snapshot that this build cannot
-// interpret. A newer build can resume from the same data.
-var ErrUpgradeRequired = errors.New("this build is too old")
-
-// upgradeRequiredError is a detailed message that matches ErrUpgradeRequired.
-type upgradeRequiredError string
-
-func (e upgradeRequiredError) Error() string      { return string(e) }
-func (upgradeRequiredError) Is(target error) bool { return target == ErrUpgradeRequired }
-
 func errUnsupportedLevel(feature string, level int16) error {
 	levels := Features[feature]
-	return upgradeRequiredError(
+	return storage.UpgradeRequiredError(
 		fmt.Sprintf("metadata: the cluster is at %s %d, but this build supports %d to %d: start this node "+
 			"with a build that supports %d", feature, level, levels.Min, levels.Max, level))
 }

@@ -149,7 +149,7 @@ func (m *Machine) Restore(b []byte) error {
 	}
 
 	if len(b) == 0 || b[0] != snapshotVersion {
-		return upgradeRequiredError("metadata: unsupported snapshot version: upgrade this node")
+		return storage.UpgradeRequiredError("metadata: unsupported snapshot version: upgrade this node")
 	}
 	var s snapshot
 	if err := Unmarshal(b[1:], &s); err != nil {

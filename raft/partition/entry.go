@@ -18,7 +18,7 @@ const MaxBatchBytes = batch.MaxBytes
 // Compilation fails here if the largest batch does not fit in an entry.
 const _ uint = storage.MaxEntryBytes - HeaderBytes - MaxBatchBytes
 
-// Kinds of entries.
+// Kinds of entries. A leader may propose a new kind only at a new feature level (ADR 14).
 const (
 	KindRecords       = 1 // record batches that producers sent
 	KindTrim          = 2 // moves the log's start
@@ -27,6 +27,8 @@ const (
 	KindImport        = 5 // replaces the ImportState
 	KindRemote        = 6 // contains a RemoteUpdate
 	KindClock         = 7 // contains the leader's time
+
+	maxKind = KindClock
 )
 
 const entryVersion = 1
@@ -43,15 +45,27 @@ type Header struct {
 // flagFirst is the header flag that encodes Header.First.
 const flagFirst = 1
 
-var errInvalidEntry = errors.New("partition: malformed or unsupported log entry")
+var errInvalidEntry = errors.New("partition: malformed log entry")
+
+// errNewerFormat returns the error for a part of an entry or snapshot that this build does not
+// know. Checksums detect corruption before decoding, so a newer build has written it. Skipping it
+// would make the replica diverge.
+func errNewerFormat(part string, value int64) error {
+	return storage.UpgradeRequiredError(fmt.Sprintf("partition: unsupported %s %d: upgrade this node", part, value))
+}
 
 // ParseHeader decodes an entry header. ok is false for Raft's internal entries, which have no data.
+// The error for a newer kind or version matches storage.ErrUpgradeRequired.
 func ParseHeader(data []byte) (h Header, ok bool, err error) {
-	if len(data) == 0 {
+	switch {
+	case len(data) == 0:
 		return h, false, nil
-	}
-	if len(data) < HeaderBytes || data[1] != entryVersion || data[0] < KindRecords || data[0] > KindClock {
+	case len(data) < HeaderBytes || data[0] == 0 || data[1] == 0:
 		return h, false, errInvalidEntry
+	case data[1] > entryVersion:
+		return h, false, errNewerFormat("log entry version", int64(data[1]))
+	case data[0] > maxKind:
+		return h, false, errNewerFormat("log entry kind", int64(data[0]))
 	}
 
 	return Header{

@@ -29,6 +29,8 @@ const (
 	RemoteTrimLocal RemoteOp = 2 // deletes the local records below Offset, as far as they are uploaded
 	RemoteClear     RemoteOp = 3 // deletes the remote records, unless the request with the ID Offset was executed
 	RemoteAdopt     RemoteOp = 4 // initializes an empty partition with the manifest Refs and the log start Offset
+
+	maxRemoteOp = RemoteAdopt
 )
 
 // RemoteUpdate is the content of a KindRemote entry. An update that no
@@ -62,6 +64,9 @@ func (e tailEntry) parseRemote() (tailEntry, error) {
 	payload := Payload(e.data)
 	if len(payload) == 0 {
 		return e, errInvalidEntry
+	}
+	if RemoteOp(payload[0]) > maxRemoteOp {
+		return e, errNewerFormat("remote log operation", int64(payload[0]))
 	}
 
 	refs, rest, err := remotelog.DecodeManifest(payload[1:])

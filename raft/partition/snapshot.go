@@ -10,7 +10,7 @@ import (
 // snapshotVersion is the first byte of a snapshot.
 const snapshotVersion = 1
 
-var errInvalidSnapshot = errors.New("partition: malformed or unsupported snapshot")
+var errInvalidSnapshot = errors.New("partition: malformed snapshot")
 
 // Snapshot implements raft.Machine. The encoding is a version byte followed by varints, where [...]
 // is a count-prefixed list:
@@ -54,7 +54,8 @@ func (p *Partition) Snapshot() []byte {
 	return w.b
 }
 
-// Restore implements raft.Machine.
+// Restore implements raft.Machine. The error for a newer version or section matches
+// storage.ErrUpgradeRequired.
 func (p *Partition) Restore(b []byte) error {
 	p.appliedState = emptyState()
 	p.tail = nil
@@ -64,6 +65,9 @@ func (p *Partition) Restore(b []byte) error {
 
 	if len(b) == 0 {
 		return nil
+	}
+	if b[0] > snapshotVersion {
+		return errNewerFormat("snapshot version", int64(b[0]))
 	}
 	if b[0] != snapshotVersion {
 		return errInvalidSnapshot
@@ -88,7 +92,9 @@ func (p *Partition) Restore(b []byte) error {
 	p.compaction = readCompactionState(r)
 	p.readTransactions(r)
 	p.transactions.abortedFrom = r.next()
-	p.readSections(r)
+	if err := p.readSections(r); err != nil {
+		return err
+	}
 	p.transactions.limitAborted(p.limits.Aborted)
 
 	if r.bad || len(r.b) > 0 {

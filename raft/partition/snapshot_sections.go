@@ -1,10 +1,13 @@
 package partition
 
-// Tags of the optional snapshot sections. Each tag is followed by the section's fields.
+// Tags of the optional snapshot sections. Each tag is followed by the section's fields. A new
+// section may be written only at a new feature level (ADR 14).
 const (
 	remoteSection  = 2
 	importSection  = 3
 	untimedSection = 4
+
+	maxSection = untimedSection
 )
 
 // writeSections writes the sections that differ from their zero state, in tag order.
@@ -22,10 +25,11 @@ func (p *Partition) writeSections(w *varintWriter) {
 	}
 }
 
-// readSections decodes the remainder of a snapshot.
-func (p *Partition) readSections(r *varintReader) {
+// readSections decodes the remainder of a snapshot. It returns an error for a newer section, and
+// reports malformed input in r.
+func (p *Partition) readSections(r *varintReader) error {
 	for len(r.b) > 0 && !r.bad {
-		switch r.next() {
+		switch tag := r.next(); tag {
 		case importSection:
 			p.imports = readImportState(r)
 		case remoteSection:
@@ -33,7 +37,11 @@ func (p *Partition) readSections(r *varintReader) {
 		case untimedSection:
 			p.untimedEnd = r.next()
 		default:
+			if tag > maxSection {
+				return errNewerFormat("snapshot section", tag)
+			}
 			r.bad = true
 		}
 	}
+	return nil
 }

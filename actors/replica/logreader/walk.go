@@ -294,6 +294,9 @@ func (l *Log) headerFrom(index, hi uint64) (partition.Header, bool, error) {
 		}
 
 		h, ok, err := partition.ParseHeader(data)
+		if errors.Is(err, storage.ErrUpgradeRequired) {
+			return h, false, err
+		}
 		if err != nil {
 			return h, false, fmt.Errorf("%w: %v", storage.ErrCorrupt, err)
 		}

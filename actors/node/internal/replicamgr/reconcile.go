@@ -223,7 +223,8 @@ func (mgr *Manager) publish(added map[storage.RaftGroupID]*localReplica) {
 }
 
 // openAll returns the replicas that opened successfully. A corrupt replica is marked lost. A
-// transient failure is retried later, because the data may be the last intact copy.
+// transient failure is retried later, because the data may be the last intact copy. A replica in a
+// newer format fails the node and stays intact.
 func (mgr *Manager) openAll(
 	missing map[storage.RaftGroupID]metadata.PlacedReplica, states map[storage.ReplicaID]storage.State,
 ) map[storage.RaftGroupID]*localReplica {
@@ -235,6 +236,9 @@ func (mgr *Manager) openAll(
 		switch {
 		case errors.Is(err, errTransient):
 			transientErr = err
+		case errors.Is(err, storage.ErrUpgradeRequired):
+			mgr.nodeCtx.FatalUnlessStopping(err)
+			return added
 		case err != nil:
 			mgr.markLost(p, err)
 		default:

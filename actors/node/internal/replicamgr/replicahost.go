@@ -62,7 +62,7 @@ func (h replicaHost) Quarantine(s storage.RaftGroupID, r storage.ReplicaID, caus
 		return
 	}
 
-	if errors.Is(cause, metadata.ErrUpgradeRequired) || errors.Is(cause, errTransient) {
+	if errors.Is(cause, storage.ErrUpgradeRequired) || errors.Is(cause, errTransient) {
 		// The data may be intact. An upgrade, or a restart once the disk is readable, can resume
 		// it.
 		h.mgr.nodeCtx.FatalUnlessStopping(cause)

@@ -283,6 +283,9 @@ func (p *Plan) planRewrite(r *replicaPlan, part *metadata.Partition) error {
 			return r.Scan(from, func(e *raftpb.Entry) error { return f(e.GetIndex(), e.GetTerm(), raft.Payload(e)) })
 		},
 	})
+	if errors.Is(err, storage.ErrUpgradeRequired) { // A newer build can salvage the records.
+		return fmt.Errorf("%s: %w", name, err)
+	}
 	if r.checkpoint == nil && (topic.UsesBucket || topic.Mirror != nil) {
 		err = errors.New("the checkpoint with its tiered storage or mirror state is lost")
 	}
