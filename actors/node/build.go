@@ -332,6 +332,7 @@ func (b *builder) openTransport() error {
 	tr, err := b.env.Transport(transport.Options{
 		Self:        b.nodeCtx.ID,
 		Incarnation: b.nodeCtx.Identity().Incarnation,
+		Build:       b.config.Version,
 		Listen:      transport.Address{Control: b.config.Control.Listen, Bulk: b.config.Bulk.Listen},
 		Advertised:  transport.Address{Control: b.config.Control.Advertised, Bulk: b.config.Bulk.Advertised},
 		Window:      b.windowBytes(),

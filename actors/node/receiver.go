@@ -1,8 +1,6 @@
 package node
 
 import (
-	"errors"
-
 	"github.com/troupe-mq/troupe/actors/node/internal/liveness"
 	"github.com/troupe-mq/troupe/actors/node/internal/membership"
 	"github.com/troupe-mq/troupe/actors/node/internal/replicamgr"
@@ -48,7 +46,7 @@ func (r receiver) HandleNotification(from metadata.NodeID, kind string, body []b
 	case kind == membership.RunReportKind:
 		err = r.members.HandleRunReport(from, body)
 	default:
-		err = errors.New("unknown notification type; the peer may be running a newer version")
+		// A newer build may send a type that its peers can do without.
 	}
 
 	if err != nil {

@@ -75,7 +75,7 @@ func (w *CallerWatch) recordPing(f frame) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if !w.closed && w.first == nil {
-		w.first = &Caller{Node: f.from, Address: string(f.body), Expected: f.to}
+		w.first = &Caller{Node: f.from, Address: f.replyAddress(), Expected: f.to}
 	}
 }
 

@@ -113,9 +113,8 @@ func receiveSingleFrame(s interface{ RecvMsg(any) error }, kind frameKind) (fram
 		return frame{}, errFrame
 	}
 
-	b := batch.Envelopes[0].MessageData
-	f, err := parseFrame(b)
-	if err != nil || b[0] != frameVersion || f.kind != kind {
+	f, err := parseFrame(batch.Envelopes[0].MessageData)
+	if err != nil || f.version < minFrameVersion || f.kind != kind {
 		return frame{}, errFrame
 	}
 	return f, nil

@@ -1,6 +1,7 @@
 package transport
 
 import (
+	"bytes"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -21,10 +22,11 @@ import (
 //	| version | kind | class | from:4 | to:4 | incarnation:8 | session:8 | body |
 //	+---------+------+-------+--------+------+---------------+-----------+------+
 //
-// The incarnation is the sender's. The body depends on the kind:
+// The version is the sender's newest protocol, and the incarnation is the sender's. The body
+// depends on the kind:
 //
-//   - ping: reply address
-//   - pong: empty
+//   - ping: reply address, up to an optional zero byte
+//   - pong: oldest protocol:1, build length:1, build; or empty
 //   - credit: session:8, bytes:8, busy:1
 //   - request: id:8, kind length:1, kind, address length:1, reply address, payload
 //   - response: id:8, failed:1, payload or error text
@@ -32,7 +34,12 @@ import (
 //   - raft: repeated Raft group:8, length:4, raftpb.Message
 //   - traces: repeated Raft group:8, index:8, trace:16, span:8, for entries in the next Raft frame
 //     of the same traffic class
+//
+// Receivers ignore unknown kinds, and the bytes that follow the known fields of a ping, pong or
+// credit. The header and the other bodies never change, so that incompatible builds can still
+// report each other's version.
 type frame struct {
+	version     byte // set only by parseFrame
 	kind        frameKind
 	class       trafficClass
 	from, to    metadata.NodeID
@@ -65,11 +72,8 @@ const (
 )
 
 const (
-	// frameVersion changes only if two builds cannot interoperate. The header and the request and
-	// response bodies never change, so that each version can reject the others with an error.
-	frameVersion = 4
-	frameHeader  = 27
-	raftHeader   = 12
+	frameHeader = 27
+	raftHeader  = 12
 )
 
 var errFrame = errors.New("transport: malformed frame")
@@ -104,6 +108,7 @@ func parseFrame(b []byte) (frame, error) {
 		return frame{}, errFrame
 	}
 	return frame{
+		version:     b[0],
 		kind:        frameKind(b[1]),
 		class:       trafficClass(b[2]),
 		from:        metadata.NodeID(binary.BigEndian.Uint32(b[3:])),
@@ -112,6 +117,12 @@ func parseFrame(b []byte) (frame, error) {
 		session:     binary.BigEndian.Uint64(b[19:]),
 		body:        b[frameHeader:],
 	}, nil
+}
+
+// replyAddress returns the address in the body of a ping.
+func (f *frame) replyAddress() string {
+	address, _, _ := bytes.Cut(f.body, []byte{0})
+	return string(address)
 }
 
 // appendRaft adds a message to the body of a raft frame.

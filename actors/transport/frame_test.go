@@ -184,7 +184,9 @@ func FuzzParse(f *testing.F) {
 		var a callTable
 		a.init()
 		_ = a.handleResponse(1, got.body)
-		_ = handleCredit(&peer{}, got)
+		p := &peer{}
+		p.windows[got.class].init(1 << 20)
+		_ = handleCredit(p, got)
 	})
 }
 

@@ -58,7 +58,7 @@ type GRPCTransport struct {
 	noPeer *Window
 
 	calls      callTable
-	versionLog rate.Sometimes // throttles the log of rejectVersion
+	versionLog rate.Sometimes // throttles the log of rejectIncompatible
 
 	openPortsWarning sync.Once // see warnOpenPeerPorts
 
@@ -237,6 +237,7 @@ func (r *GRPCTransport) onConnectionChange(class trafficClass, address string, c
 			p.lastProbe.Store(0)
 			if !connected {
 				p.lost.Store(true)
+				p.version.Store(nil)
 			}
 		case !connected:
 			// Only the control connection determines whether the peer is up. The bulk data in

@@ -2,7 +2,6 @@ package transport
 
 import (
 	"encoding/binary"
-	"fmt"
 	"sync"
 
 	"github.com/asynkron/protoactor-go/actor"
@@ -79,16 +78,16 @@ func (i *inbound) dispatchFrame(b []byte) error {
 	if f.kind == framePing {
 		r.options.Callers.recordPing(f)
 	}
-	if b[0] != frameVersion {
-		r.rejectVersion(f, b[0])
-		return nil
-	}
 	isForAnyNode := f.to == anyNode && f.kind == frameRequest // see CallAddress
 	if f.to != r.options.Self && !isForAnyNode {
 		return nil // addressed to a previous owner of this address
 	}
 
 	p := r.peer(f.from)
+	if r.isFromIncompatiblePeer(&f) {
+		r.rejectIncompatible(p, f)
+		return nil
+	}
 	if p != nil {
 		if f.class == control {
 			if changed := p.observeControlFrame(f); changed {
@@ -100,7 +99,7 @@ func (i *inbound) dispatchFrame(b []byte) error {
 
 	switch f.kind {
 	case framePing:
-		r.sendPong(f.from, string(f.body))
+		r.sendPong(f)
 	case framePong:
 		// observeControlFrame has handled it.
 	case frameRequest:
@@ -112,23 +111,9 @@ func (i *inbound) dispatchFrame(b []byte) error {
 	case frameTraces, frameRaft, frameNotification:
 		return i.handleOrderedFrame(p, f)
 	default:
-		return errFrame
+		// A newer build may send a kind that its peers can do without.
 	}
 	return nil
-}
-
-// rejectVersion reports a frame of an incompatible version, and fails it if it is a request. Pings
-// get no pong, so the sender never considers this node up.
-func (r *GRPCTransport) rejectVersion(f frame, version byte) {
-	cause := fmt.Errorf("node %d uses peer protocol version %d, but node %d requires version %d: "+
-		"run compatible Troupe builds on all nodes", f.from, version, r.options.Self, frameVersion)
-	r.versionLog.Do(func() { r.log.Error("rejected incompatible peer", "peer", f.from, "error", cause) })
-
-	if q, err := parseRequest(f.body); f.kind == frameRequest && err == nil {
-		b := r.newFrame(frameResponse, control, f.from).newBuffer(0)
-		b[0] = version // Otherwise the sender would drop the response.
-		r.sendReply(q.replyAddress, appendResponse(b, q.id, nil, cause))
-	}
 }
 
 // handleOrderedFrame handles the frame kinds that require serial delivery.
@@ -248,12 +233,12 @@ func (i *inbound) repeatCredit(p *peer) {
 	}
 }
 
-// creditBodyBytes is the body size of a credit frame: the session, the received bytes and the busy
-// flag.
+// creditBodyBytes is the size of the known fields of a credit frame: the session, the received
+// bytes and the busy flag.
 const creditBodyBytes = 17
 
 func handleCredit(p *peer, f frame) error {
-	if len(f.body) != creditBodyBytes {
+	if len(f.body) < creditBodyBytes {
 		return errFrame
 	}
 
@@ -269,14 +254,15 @@ func handleCredit(p *peer, f frame) error {
 
 // sendPong responds to a ping. Only one pong is queued for an unreachable sender, which continues
 // to ping.
-func (r *GRPCTransport) sendPong(to metadata.NodeID, address string) {
+func (r *GRPCTransport) sendPong(ping frame) {
+	address := ping.replyAddress()
 	if !r.conns[control].reservePong(address) {
 		return
 	}
 
-	f := r.newFrame(framePong, control, to)
-	f.session = r.bootIDFor(to)
-	r.sendReply(address, f.newBuffer(0))
+	f := r.newFrame(framePong, control, ping.from)
+	f.session = r.bootIDFor(ping.from)
+	r.sendReply(address, LocalVersion(r.options.Build).appendTo(f.newBuffer(0)))
 }
 
 // nonPeerBootIDBit is the only bit in which the two results of bootIDFor differ.

@@ -22,6 +22,7 @@ import (
 type Options struct {
 	Self        metadata.NodeID
 	Incarnation uint64
+	Build       string  // reported to peers; see Version
 	Listen      Address // port 0 selects a free port
 	Advertised  Address // missing parts default to the listen address
 	Logger      *slog.Logger

@@ -27,6 +27,8 @@ type peer struct {
 	windows [numClasses]Window
 	metrics *peerMetrics
 
+	version atomic.Pointer[Version] // nil until the peer reports it, and after a disconnect
+
 	up         atomic.Bool
 	confirmed  atomic.Bool   // a pong has arrived since the last disconnect
 	mustRedial atomic.Bool   // Reconnect was called since the last updatePeerState
@@ -49,6 +51,8 @@ func (p *peer) observeControlFrame(f frame) bool {
 	if f.kind != framePong {
 		return false
 	}
+
+	p.version.Store(new(f.senderVersion()))
 
 	before := p.bootID.Swap(f.session)
 	if before != 0 && before != f.session {

@@ -3,7 +3,6 @@ package transport
 import (
 	"crypto/tls"
 	"io"
-	"log/slog"
 	"net"
 	"os"
 	"slices"
@@ -12,7 +11,6 @@ import (
 	"testing"
 
 	"github.com/troupe-mq/troupe/actors/security/certs"
-	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
@@ -132,47 +130,4 @@ func TestPortProbeNotCountedAsRejection(t *testing.T) {
 	if logged := a.log.contains("rejected"); logged || a.RejectedConnections() > 0 {
 		t.Errorf("got %d rejections, logged = %t; want 0, false", a.RejectedConnections(), logged)
 	}
-}
-
-// A peer with another protocol version reaches no handler, and its request fails in its own version.
-func TestIncompatibleProtocolVersionRejected(t *testing.T) {
-	if batch := batchOf("troupe.remote.Frame", "link", nil); !isFrame(batch, batch.Envelopes[0]) {
-		t.Error("the guard drops the envelope that all versions use for frames")
-	}
-	var logs [2]logBuffer
-	var nodes [2]*snapshotNode
-	for i := range nodes {
-		r, err := New(Options{
-			Self: metadata.NodeID(i + 1), Listen: Address{"127.0.0.1:0", "127.0.0.1:0"},
-			Logger: slog.New(slog.NewTextHandler(&logs[i], nil)),
-		})
-		if err != nil {
-			t.Fatal(err)
-		}
-		nodes[i] = &snapshotNode{transport: r, received: make(chan string, 1)}
-		if err := r.Start(nodes[i]); err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(r.Stop)
-	}
-	sender, receiver := nodes[0].transport, nodes[1].transport
-	raftBody, err := appendRaft(nil, appendMessage(1, 10, 20))
-	if err != nil {
-		t.Fatal(err)
-	}
-	request := rpcRequest{1, "join", sender.advertised.Control, nil}.appendTo(nil)
-	for kind, body := range map[frameKind][]byte{frameRaft: raftBody, frameRequest: request} {
-		b := append(sender.newFrame(kind, control, 2).newBuffer(0), body...)
-		b[0] = frameVersion - 1
-		receiver.in[control].receiveFrame(b)
-	}
-	if !logs[1].contains("node 1 uses peer protocol version 3, but node 2 requires version 4") {
-		t.Error("the incompatible peer was not logged")
-	}
-	if len(nodes[1].received) > 0 {
-		t.Error("an incompatible Raft message was delivered")
-	}
-	polltest.Until(t, "the sender receives a response in the rejected version", func() bool {
-		return logs[0].contains("node 2 uses peer protocol version 3")
-	})
 }

@@ -15,6 +15,7 @@ import (
 type PeerStats struct {
 	Peer    metadata.NodeID
 	Up      bool
+	Version Version // zero unless the peer is running; an incompatible peer is never up
 	Classes [numClasses]ClassStats
 	RPCs    []RPCStats
 	// Snapshots has one element per message type.
@@ -127,6 +128,10 @@ func (r *GRPCTransport) RejectedConnections() (n uint64) {
 
 func (p *peer) collectStats() PeerStats {
 	out := PeerStats{Peer: p.id, Up: p.up.Load()}
+	if v := p.version.Load(); v != nil {
+		out.Version = *v
+	}
+
 	for class := range numClasses {
 		m := &p.metrics.classes[class]
 		out.Classes[class] = ClassStats{

@@ -217,6 +217,8 @@ func appendReplicaIDs(b []byte, ids []storage.ReplicaID) []byte {
 
 var errTruncatedAnnouncements = errors.New("node: truncated leadership announcement list")
 
+// decodeAnnouncements reverses encodeAnnouncements. No Raft group has the ID 0, so a later release
+// can append a zero byte and further fields to the list.
 func decodeAnnouncements(b []byte) ([]announcement, error) {
 	var announcements []announcement
 	bad := false
@@ -236,7 +238,7 @@ func decodeAnnouncements(b []byte) ([]announcement, error) {
 		return ids
 	}
 
-	for len(b) > 0 && !bad {
+	for len(b) > 0 && b[0] != 0 && !bad {
 		a := announcement{raftGroup: storage.RaftGroupID(next()), epoch: int32(next()), seq: next()}
 		a.inSync = nextReplicaIDs()
 		a.caughtUp = nextReplicaIDs()

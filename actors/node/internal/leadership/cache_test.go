@@ -121,3 +121,11 @@ func TestFollowerLearnsThatItLags(t *testing.T) {
 		}
 	}
 }
+
+func TestAnnouncementsIgnoreAppendedFields(t *testing.T) {
+	encoded, _ := encodeAnnouncements([]announcement{{raftGroup: 256, epoch: 6}})
+	got, err := decodeAnnouncements(append(encoded, 0, 1, 2))
+	if err != nil || len(got) != 1 || got[0].epoch != 6 {
+		t.Errorf("got announcements %+v and error %v, want one announcement of epoch 6", got, err)
+	}
+}
