@@ -45,4 +45,5 @@ type Monitor interface {
 	StopBlockers(context.Context, metadata.NodeID) []string
 	Digest(topic string, partition int32) (Digest, error)
 	Progress() adminapi.Progress
+	Versions() adminapi.Versions
 }

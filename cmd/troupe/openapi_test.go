@@ -35,7 +35,7 @@ var bodyTypes = []any{
 	adminapi.MirrorCreation{}, adminapi.MirrorRecopy{},
 	adminapi.MirrorStatus{}, adminapi.MirrorSummary{}, adminapi.Moves{}, adminapi.NodeStatus{},
 	adminapi.PinnedPartition{}, adminapi.RecoveryPlan{}, adminapi.ReplacementPlan{}, adminapi.Replica{},
-	adminapi.RestartCheck{},
+	adminapi.RestartCheck{}, adminapi.Versions{},
 	adminapi.Progress{}, // Its /debug route is documented in telemetry.md.
 }
 

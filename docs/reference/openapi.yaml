@@ -769,6 +769,18 @@ paths:
           content:
             text/plain: {schema: {type: string}}
         default: {$ref: "#/components/responses/Error"}
+  /version:
+    get:
+      operationId: getVersions
+      summary: Get the feature levels and the versions of the running nodes (status 503 without cluster metadata)
+      security: []
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Versions"}
+        default: {$ref: "#/components/responses/Error"}
   /disruption/restart:
     get:
       operationId: checkAnyRestart
@@ -1176,6 +1188,13 @@ components:
         disk_state: {type: string}
         disk_free_bytes: {type: integer, format: int64}
         in_flight: {type: [object, "null"], additionalProperties: {type: integer, format: int64}}
+    NodeVersion:
+      type: object
+      properties:
+        id: {type: integer, format: int32}
+        version: {type: string}
+        min_peer_protocol: {type: integer, format: int64}
+        max_peer_protocol: {type: integer, format: int64}
     OmittedTopic:
       type: object
       properties:
@@ -1328,3 +1347,8 @@ components:
         wait_reason: {type: string}
         rejected_changes: {type: integer, format: int64}
         stall_reason: {type: string}
+    Versions:
+      type: object
+      properties:
+        features: {type: [object, "null"], additionalProperties: {type: integer, format: int16}}
+        nodes: {type: [array, "null"], items: {$ref: "#/components/schemas/NodeVersion"}}

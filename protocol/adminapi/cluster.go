@@ -39,6 +39,21 @@ type NodeHealth struct {
 	Listeners []Listener `json:"listeners,omitempty"`
 }
 
+// Versions is the response body of GET /version. A later build reads it to decide whether it can
+// join the cluster.
+type Versions struct {
+	Features map[string]int16 `json:"features"` // the cluster's feature levels
+	Nodes    []NodeVersion    `json:"nodes"`    // the responding node, followed by the other members
+}
+
+// NodeVersion describes the build that a node is running. Only ID is set if the node is down.
+type NodeVersion struct {
+	ID              int32  `json:"id"`
+	Version         string `json:"version"` // empty if the node does not report it to its peers
+	MinPeerProtocol int    `json:"min_peer_protocol"`
+	MaxPeerProtocol int    `json:"max_peer_protocol"`
+}
+
 // Listener is an advertised Kafka listener.
 type Listener struct {
 	Name    string `json:"name"`

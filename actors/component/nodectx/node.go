@@ -185,6 +185,18 @@ func (n *Node) MetaLeader() metadata.NodeID {
 // Alive reports whether id is the local node or a responsive peer.
 func (n *Node) Alive(id metadata.NodeID) bool { return n.Health().Of(id).Alive() }
 
+// IncompatiblePeers returns the versions of the peers that are running, but are not alive because
+// they share no peer protocol with this node.
+func (n *Node) IncompatiblePeers() map[metadata.NodeID]transport.Version {
+	all := map[metadata.NodeID]transport.Version{}
+	for _, p := range n.Transport.Stats() {
+		if p.Version.ConflictsWith(transport.LocalVersion("")) {
+			all[p.Peer] = p.Version
+		}
+	}
+	return all
+}
+
 // ConfiguredPeers returns the sorted IDs of the configured initial members, excluding this node.
 func (n *Node) ConfiguredPeers() []metadata.NodeID {
 	var peers []metadata.NodeID

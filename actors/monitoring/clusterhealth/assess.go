@@ -31,6 +31,8 @@ type Snapshot struct {
 	CoordinatedProducers map[int64]bool
 	// ForeignPeers lists the configured or registered nodes that run as members of another cluster.
 	ForeignPeers []metadata.NodeID
+	// Mismatches lists the configured or registered nodes that run an incompatible build.
+	Mismatches map[metadata.NodeID]Mismatch
 
 	emptyDisks map[metadata.NodeID]bool
 	unreported []metadata.NodeID // see ConfirmISRs
@@ -95,6 +97,7 @@ type Cluster struct {
 type Node struct {
 	ID               metadata.NodeID
 	Up               bool
+	Incompatible     bool   // running, but not up; see Mismatch
 	State            string // administrative state
 	Version          string
 	Rack             string
@@ -184,6 +187,7 @@ func (snap Snapshot) Assess() Cluster {
 			Kind: SplitCluster, Node: id, Reason: "its data directory belongs to another cluster",
 		})
 	}
+	c.Problems = append(c.Problems, snap.assessVersions()...)
 
 	for _, id := range slices.Sorted(maps.Keys(snap.Reports)) {
 		snap.assessReport(snap.Reports[id], &c)
@@ -293,10 +297,12 @@ func (snap Snapshot) assessNode(n *metadata.Node, c *Cluster) Node {
 		ID:       n.ID,
 		Up:       snap.Alive(n.ID),
 		State:    n.State.String(),
-		Version:  n.Version,
+		Version:  cmp.Or(r.Version, snap.Mismatches[n.ID].Build, n.Version), // a registration needs a quorum
 		Rack:     n.Rack,
 		DiskUsed: r.DiskUsed,
 		DiskFree: r.DiskFree,
+
+		Incompatible: snap.isIncompatible(n.ID),
 	}
 
 	isReportMissing := out.Up && !responded
@@ -314,6 +320,7 @@ func (snap Snapshot) assessNode(n *metadata.Node, c *Cluster) Node {
 	}
 	switch {
 	case slices.Contains(snap.ForeignPeers, n.ID): // reported as SplitCluster
+	case out.Incompatible: // reported by assessVersions
 	case snap.emptyDisks[n.ID]:
 		problem(NodeDown, "running with an empty data directory, so its replicas are unavailable")
 	case !out.Up:
@@ -574,6 +581,8 @@ func (snap Snapshot) formatNodes(nodes []metadata.NodeID) string {
 			out += "a lost replica"
 		case snap.Alive(n):
 			out += fmt.Sprintf("node %d", n)
+		case snap.isIncompatible(n):
+			out += fmt.Sprintf("node %d (incompatible)", n)
 		default:
 			out += fmt.Sprintf("node %d (down)", n)
 		}

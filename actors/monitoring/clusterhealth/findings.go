@@ -52,6 +52,7 @@ func (snap Snapshot) evidence(c *Cluster) diagnosis.Cluster {
 		outage := snap.Outages[n.ID]
 		node := diagnosis.Node{ID: int32(n.ID), Connected: n.Up, Downtime: outage.Duration, Stopped: outage.Graceful}
 		node.EmptyDisk = snap.emptyDisks[n.ID]
+		node.Incompatible = n.Incompatible
 		node.DiskLost = n.State == metadata.Replacing.String()
 		for _, s := range snap.Reports[n.ID].Conditions {
 			if s.Kind == DiskLow {

@@ -36,6 +36,8 @@ const (
 	BackupPartial     Kind = "backup-partial"
 	DuplicateAddress  Kind = "duplicate-address"
 	SplitCluster      Kind = "split-cluster"
+	Incompatible      Kind = "incompatible-version"
+	UpgradePending    Kind = "upgrade-pending"
 	SharedListener    Kind = "shared-listener"
 	NotActive         Kind = "not-active"
 	Moving            Kind = "moving"
@@ -87,11 +89,17 @@ type kindInfo struct {
 	// a remedy stands for the problem's partition.
 	cause, remedy string
 	code          diagnosis.Code   // defaults to the kind
-	supersededBy  []diagnosis.Code // more specific findings of package diagnosis
+	supersededBy  []diagnosis.Code // more specific findings, of package diagnosis or an earlier kind
 }
 
 // kinds defines all kinds, in display order.
 var kinds = []kindInfo{
+	{
+		kind: Incompatible, severity: Critical, label: "incompatible",
+		cause: "nodes run builds that cannot communicate; their data is intact",
+		remedy: "restart the changed nodes with the build of the others, or stop all nodes together and start " +
+			"them with the new build",
+	},
 	{
 		kind: NoCluster, severity: Warning, label: "no cluster",
 		cause:  "this node is not a cluster member",
@@ -143,6 +151,7 @@ var kinds = []kindInfo{
 		cause: "a node rejects clients",
 		remedy: "correct the reported startup file or truststore; if the cluster differs from a correct file, run " +
 			"troupe apply -f FILE against another node; if the node is still starting, check its log",
+		supersededBy: []diagnosis.Code{diagnosis.Code(Incompatible)},
 	},
 	{
 		kind: ReadFailing, severity: Critical, label: "disk reads failing",
@@ -261,6 +270,7 @@ var kinds = []kindInfo{
 	{kind: WorkSuspended, severity: Info, label: "background work suspended", harmless: true, reported: true},
 	{kind: TwoReplicas, severity: Info, label: "two replicas", harmless: true},
 	{kind: SharedListener, severity: Info, label: "shared listener address", harmless: true},
+	{kind: UpgradePending, severity: Info, label: "feature level can be raised", harmless: true},
 	{kind: Cordoned, severity: Info, label: "cordoned", harmless: true},
 	{kind: RebalancingPaused, severity: Info, label: "rebalancing paused", harmless: true},
 	{kind: Throttled, severity: Info, label: "moves throttled", harmless: true},

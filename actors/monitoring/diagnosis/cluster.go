@@ -27,6 +27,9 @@ type Node struct {
 	Stopped   bool          // the node announced a graceful shutdown
 	EmptyDisk bool          // the node runs without its data; it does not count as connected
 	DiskLost  bool          // the node's data directory was declared lost, and it has not joined with another
+	// Incompatible is set if the node runs a build that cannot communicate with the observer's.
+	// Package clusterhealth has the finding; the rules here only refrain from treating it as lost.
+	Incompatible bool
 
 	// Results of a request from outside the cluster to the node's Kafka listener.
 	Responds     bool
@@ -71,6 +74,12 @@ func (c Cluster) Diagnose() (all []Finding) {
 	switch {
 	case len(c.Nodes) == 0:
 		return nil
+	case !c.hasQuorum(c.Voters) && slices.ContainsFunc(c.Voters, c.isIncompatible):
+		// The other voters may have a quorum, so a forced recovery could split the cluster.
+		for _, n := range c.Nodes {
+			all = append(all, c.diagnoseNode(n)...)
+		}
+		return all
 	case !c.hasQuorum(c.Voters):
 		// A minority cannot observe the rest of the cluster, so the other rules would be unreliable.
 		return []Finding{c.diagnoseQuorum()}
@@ -108,6 +117,11 @@ func (c Cluster) canCatchUp(id int32) bool {
 func (c Cluster) hasEmptyDisk(id int32) bool {
 	n, _ := c.Node(id)
 	return n.EmptyDisk
+}
+
+func (c Cluster) isIncompatible(id int32) bool {
+	n, _ := c.Node(id)
+	return n.Incompatible
 }
 
 func (c Cluster) hasQuorum(voters []int32) bool {
@@ -197,6 +211,9 @@ func (c Cluster) describeOutage(n Node) string {
 }
 
 func (c Cluster) diagnoseNode(n Node) (all []Finding) {
+	if n.Incompatible {
+		return nil
+	}
 	if !n.Connected {
 		return []Finding{c.diagnoseOutage(n)}
 	}
@@ -318,8 +335,9 @@ func (c Cluster) diagnoseOffline(offline []Partition, down []int32) Finding {
 		f = f.withRemedy("restore %s", nodeList(down))
 	}
 
-	// The recovery rejects a running node, so its own finding first leads to a replacement.
-	if slices.ContainsFunc(down, c.hasEmptyDisk) {
+	// The recovery rejects a running node, so its own finding first leads to a replacement or a
+	// compatible build.
+	if slices.ContainsFunc(down, c.hasEmptyDisk) || slices.ContainsFunc(down, c.isIncompatible) {
 		return f
 	}
 	return f.withRemedy("%s", recoverCommand(down))

@@ -27,6 +27,7 @@ type Node interface {
 	Stages() latency.Snapshot
 	Digest(topic string, partition int32) (node.Digest, error)
 	Progress() adminapi.Progress
+	Versions() adminapi.Versions
 	Store() storage.Store
 	Clients(find string, limit int) []server.Client
 	ClusterAdmin
@@ -54,6 +55,7 @@ type Options struct {
 // Handler returns a node's HTTP endpoints:
 //   - /metrics: Prometheus metrics
 //   - /healthz and /readyz: liveness and readiness
+//   - /version: the versions that a new build must be compatible with
 //   - /disruption: whether an orchestrator may stop or delete nodes
 //   - /admin: cluster administration
 //   - /log/level: the current log level
@@ -91,6 +93,7 @@ func newMux(o Options) *httplimit.Mux {
 
 	m.HandleFunc("GET /healthz", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "ok") })
 	m.HandleFunc("GET /readyz", readinessHandler(n))
+	m.HandleFunc("GET /version", versionHandler(n))
 	m.HandleFunc("GET /admin/node", g.RequireDescribe(func(w http.ResponseWriter, _ *http.Request) {
 		writeJSON(w, toNodeStatus(n.Status()))
 	}))
@@ -155,6 +158,18 @@ func readinessHandler(n Node) http.HandlerFunc {
 			return
 		}
 		fmt.Fprintln(w, "ready")
+	}
+}
+
+// versionHandler is public, because the Helm chart's hook has no credentials. A node without
+// metadata responds with 503, because it knows neither its peers nor the feature levels.
+func versionHandler(n Node) http.HandlerFunc {
+	return func(w http.ResponseWriter, _ *http.Request) {
+		if n.Image().ClusterID == "" {
+			http.Error(w, "this node has no cluster metadata", http.StatusServiceUnavailable)
+			return
+		}
+		writeJSON(w, n.Versions())
 	}
 }
 

@@ -35,6 +35,9 @@ func (ctl *Controller) PlanRecovery(ctx context.Context, lost []metadata.NodeID)
 		return recovery.Plan{}, invalidRequestf("node %d is serving this request and cannot be listed as lost",
 			ctl.nodeCtx.ID)
 	}
+	if err := ctl.checkNotIncompatible(lost); err != nil {
+		return recovery.Plan{}, err
+	}
 	lost, err = validateLostNodes(image, lost, ctl.nodeCtx.Alive)
 	if err != nil {
 		return recovery.Plan{}, err
@@ -114,6 +117,18 @@ func isInitializedMetaReplica(s recovery.Survivor) bool {
 func (ctl *Controller) hasLostMetadata(ctx context.Context, id metadata.NodeID) bool {
 	lost, err := replicamgr.MetaLostRPC.Call(ctx, ctl.nodeCtx.Transport, id, rpc.Empty{})
 	return err == nil && lost
+}
+
+// checkNotIncompatible returns an error if one of the nodes runs an incompatible build. It is not
+// alive, but has its data, and can form a quorum with other such nodes.
+func (ctl *Controller) checkNotIncompatible(nodes []metadata.NodeID) error {
+	for _, id := range nodes {
+		if version, found := ctl.nodeCtx.IncompatiblePeers()[id]; found {
+			return invalidRequestf("node %d is not lost, but runs an incompatible build with %s; see troupe cluster status",
+				id, version)
+		}
+	}
+	return nil
 }
 
 // validateLostNodes returns the named nodes that are down, and rejects unknown or live nodes. A

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"log/slog"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/troupe-mq/troupe/actors"
@@ -154,7 +155,10 @@ type fakeSurvivors struct {
 	ReplicaManager
 	transport.Transport
 	local, remote []recovery.Survivor
+	peers         []transport.PeerStats
 }
+
+func (s *fakeSurvivors) Stats() []transport.PeerStats { return s.peers }
 
 func (s *fakeSurvivors) Survivors() ([]recovery.Survivor, error) { return s.local, nil }
 
@@ -213,6 +217,22 @@ func TestPlanRecoveryRejectsPeerWithBlankMetadata(t *testing.T) {
 	l.remote = onlyMeta(9, 2)
 	if _, err := o.PlanRecovery(t.Context(), []metadata.NodeID{3}); err != nil {
 		t.Errorf("PlanRecovery after the peer received the metadata: %v", err)
+	}
+}
+
+func TestPlanRecoveryRejectsIncompatibleNode(t *testing.T) {
+	l := &fakeSurvivors{
+		local: onlyMeta(1, 1),
+		peers: []transport.PeerStats{{Peer: 3, Version: transport.Version{MinProtocol: 3, MaxProtocol: 3}}},
+	}
+	nodeCtx := nodectx.New(nodectx.Options{
+		ID: 1, Runtime: actors.Goroutines{}, Log: slog.New(slog.DiscardHandler), Transport: l,
+	})
+	registerNodes(t, nodeCtx)
+
+	_, err := New(nodeCtx, Options{ReplicaMgr: l}).PlanRecovery(t.Context(), []metadata.NodeID{2, 3})
+	if err == nil || !strings.Contains(err.Error(), "node 3 is not lost") {
+		t.Errorf("got %v, want a rejection of node 3", err)
 	}
 }
 

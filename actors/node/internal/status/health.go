@@ -67,6 +67,7 @@ func (o *Observer) buildSnapshot(ctx context.Context) clusterhealth.Snapshot {
 	snap.Reports = reports
 	snap.Outages = o.peerEvents.Outages(o.nodeCtx.Now())
 	snap.ForeignPeers = o.Membership.ForeignPeers()
+	snap.Mismatches = o.mismatches()
 
 	// Starvation comes from node health instead of the reports, because a starved node may be too
 	// slow to send its report.

@@ -91,6 +91,13 @@ func (o *Observer) isCatchingUp(r *replica.Ref, v *replica.View) bool {
 // CheckReady returns nil if the node can accept new clients, and the reason otherwise. A partition
 // without quorum does not affect readiness, because no other node can serve it either.
 func (o *Observer) CheckReady() error {
+	if err := o.checkReady(); err != nil {
+		return o.withMismatches(err)
+	}
+	return nil
+}
+
+func (o *Observer) checkReady() error {
 	s, view := o.Status(), o.nodeCtx.Health()
 	local, rejection := view.Local(), o.checkAdmission()
 

@@ -39,6 +39,8 @@ func explainNode(ctx context.Context, _ *cli.Session, survey *clusterSurvey, arg
 	n, _ = survey.Node(n.ID) // The diagnosis has added the evidence from the status.
 	e := &Explanation{Subject: "node " + arg, Causes: survey.causesOfNode(findings, n.ID)}
 	switch {
+	case n.Incompatible:
+		e.Summary = "is running an incompatible build"
 	case n.EmptyDisk:
 		e.Summary = "is running without its data"
 	case n.Connected && n.Responds:

@@ -89,9 +89,11 @@ func (s *clusterSurvey) rejectsClients(node int32) bool {
 }
 
 // diagnose returns the findings of the survey. The Kafka protocol does not show a new leader that
-// cannot commit yet, or a node that runs without its data, so the status supplies that evidence.
+// cannot commit yet, or a node that runs without its data or with an incompatible build, so the
+// status supplies that evidence.
 func (s *clusterSurvey) diagnose() []Cause {
 	for i, n := range s.Nodes {
+		s.Nodes[i].Incompatible = s.hasProblem(n.ID, clusterhealth.Incompatible)
 		if s.hasEmptyDisk(n) {
 			s.Nodes[i].Connected = false
 			s.Nodes[i].EmptyDisk = true
@@ -116,12 +118,17 @@ func (s *clusterSurvey) diagnose() []Cause {
 	return s.Diagnose()
 }
 
+// hasProblem reports whether the status lists a problem of the given kind for a node.
+func (s *clusterSurvey) hasProblem(node int32, kind clusterhealth.Kind) bool {
+	return slices.ContainsFunc(s.status.Problems, func(p adminapi.Problem) bool {
+		return p.Node == node && clusterhealth.Kind(p.Kind) == kind
+	})
+}
+
 // hasEmptyDisk reports whether a node runs without its data. Only then does the status count a node
 // as down although all its peers are connected to it.
 func (s *clusterSurvey) hasEmptyDisk(n diagnosis.Node) bool {
-	isDownInStatus := slices.ContainsFunc(s.status.Problems, func(p adminapi.Problem) bool {
-		return p.Node == n.ID && clusterhealth.Kind(p.Kind) == clusterhealth.NodeDown
-	})
+	isDownInStatus := s.hasProblem(n.ID, clusterhealth.NodeDown)
 	hasFailedLink := slices.ContainsFunc(s.Nodes, func(peer diagnosis.Node) bool {
 		return slices.Contains(peer.Disconnected, n.ID)
 	})
