@@ -45,7 +45,11 @@ func startDevCluster(t *testing.T, args ...string) *devCluster {
 	if err != nil {
 		t.Fatal(err)
 	}
+	return startDevClusterWith(t, bin, args...)
+}
 
+func startDevClusterWith(t *testing.T, bin string, args ...string) *devCluster {
+	t.Helper()
 	command := exec.Command(bin,
 		append([]string{"dev", "--ports", "auto", "--print", "json", "--until-stdin-closes"}, args...)...)
 	command.Dir = t.TempDir()

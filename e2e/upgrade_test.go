@@ -50,6 +50,10 @@ func TestRollingUpgradeAndRollback(t *testing.T) {
 			checkMetadataStable(t, c)
 		}
 	}
+	polltest.Until(t, "the status offers the next level", func() bool {
+		out, _ := runAdminCommand(t, c.Node(1), "cluster", "status")
+		return strings.Contains(out, "--set troupe.version=2")
+	})
 	checkRaisedLevelLocksOutBuild(t, c.Node(1), current, next)
 
 	p.StopClean(polltest.HangTimeout)
@@ -62,6 +66,31 @@ func TestRollingUpgradeAndRollback(t *testing.T) {
 		}
 	}
 	c.Verify()
+}
+
+func TestDevRaisesFeatureLevel(t *testing.T) {
+	longtest.Require(t)
+	t.Parallel()
+
+	next, err := cluster.NextBinary()
+	if err != nil {
+		t.Fatal(err)
+	}
+	args := []string{"--nodes", "1", "--tls", "--sasl", "--data", t.TempDir()}
+	startDevCluster(t, args...).stop()
+
+	client := startDevClusterWith(t, next, args...).client()
+	request := &kmsg.ApiVersionsRequest{ClientSoftwareName: "test", ClientSoftwareVersion: "1"}
+	resp, err := request.RequestWith(polltest.Context(t), client)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	levels := map[string]int16{}
+	for _, f := range resp.FinalizedFeatures {
+		levels[f.Name] = f.MaxVersionLevel
+	}
+	checkEqual(t, "troupe.version", levels["troupe.version"], 2)
 }
 
 // checkRaisedLevelLocksOutBuild raises the feature level of a cluster that runs the next binary.

@@ -60,8 +60,8 @@ func (c *cluster) clusterInfo(nodes []Node) (info ClusterInfo) {
 
 func (n Node) kafkaAddress() string { return fmt.Sprintf("127.0.0.1:%d", n.Port) }
 
-// prepare waits until clients can write to all nodes, applies the file and creates the initial
-// topics on all nodes.
+// prepare waits until clients can write to all nodes, applies the file, raises the feature level
+// and creates the initial topics on all nodes.
 func (c *cluster) prepare(nodes []Node) error {
 	opts, err := c.options.Secure.adminOptions()
 	if err != nil {
@@ -95,6 +95,11 @@ func (c *cluster) prepare(nodes []Node) error {
 		if err := awaitLogin(c.context, nodes, opts); err != nil {
 			return fmt.Errorf("connect after applying %s: %w", c.options.File.Path, err)
 		}
+	}
+
+	// The cluster also works at its current level, and the login above may have failed.
+	if err := c.raiseFeatureLevel(nodes[0], opts); err != nil {
+		c.out.print(fmt.Sprintf("cannot raise the feature level; see troupe cluster status: %v\n", err))
 	}
 
 	if len(c.options.Topics) == 0 {
