@@ -20,6 +20,15 @@ func (t *Telemetry) startClientForwarder() (err error) {
 	return err
 }
 
+// CheckCollectorFiles returns an error if New would reject the certificate files for the OTLP
+// collector. It starts nothing.
+func CheckCollectorFiles(o Options) error {
+	if !resolveExport(o).metrics.enabled() {
+		return nil
+	}
+	return forward.CheckTLS()
+}
+
 // ClientMetricsReceiver returns the receiver for client metrics (KIP-714), or nil without an OTLP
 // endpoint.
 func (t *Telemetry) ClientMetricsReceiver() clientmetrics.Receiver {

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -42,6 +43,11 @@ var (
 type rateLimitError string
 
 func (e rateLimitError) Error() string { return string(e) }
+
+// notFoundError reports a response with status 404.
+type notFoundError string
+
+func (e notFoundError) Error() string { return string(e) }
 
 // adminEndpoint performs one admin API request on one node. It does not follow redirects, which could
 // disclose credentials. ADR 31 explains the choice of scheme and credentials.
@@ -99,6 +105,31 @@ func (e *adminEndpoint) request(ctx context.Context, method, path string) (*http
 		return resp, err
 	}
 	return e.attempt(ctx, method, path)
+}
+
+// getJSON decodes the response to a GET request into result.
+func (e *adminEndpoint) getJSON(ctx context.Context, path string, result any) error {
+	resp, err := e.request(ctx, http.MethodGet, path)
+	if err != nil {
+		return err
+	}
+	defer resp.Body.Close()
+	return json.NewDecoder(resp.Body).Decode(result)
+}
+
+// servesPath reports whether the node has a route for path. No route accepts the OPTIONS method, so
+// the request needs no credentials and executes nothing.
+func (e *adminEndpoint) servesPath(ctx context.Context, path string) (bool, error) {
+	resp, err := e.request(ctx, http.MethodOptions, path)
+	switch {
+	case err == nil:
+		return true, resp.Body.Close()
+	case errors.Is(err, errUnsupported):
+		return true, nil
+	case errors.As(err, new(notFoundError)):
+		return false, nil
+	}
+	return false, err
 }
 
 // attempt sends the request. If its credentials are missing or insufficient, it retries with the node's
@@ -206,6 +237,8 @@ func (e *adminEndpoint) statusError(resp *http.Response) error {
 		if strings.HasPrefix(message, "Client sent an HTTP request to an HTTPS server") { // see httpapi
 			return errHTTPSRequired
 		}
+	case http.StatusNotFound:
+		return notFoundError(message)
 	case http.StatusMethodNotAllowed:
 		return errUnsupported
 	case http.StatusUnauthorized:

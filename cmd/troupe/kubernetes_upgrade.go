@@ -1,17 +1,22 @@
 package main
 
 import (
+	"cmp"
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"strconv"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/troupe-mq/troupe/cmd/troupe/cli"
 	"github.com/troupe-mq/troupe/cmd/troupe/internal/config"
 	"github.com/troupe-mq/troupe/cmd/troupe/internal/kubernetes"
+	"github.com/troupe-mq/troupe/protocol/adminapi"
 )
 
 // upgradeRestartWait is the time for which the hook retries can-restart, so that an election or
@@ -71,7 +76,7 @@ func (u *upgradeCheck) run(ctx context.Context) error {
 		return err
 	}
 
-	if err := errors.Join(u.checkScale(ctx), u.rollout.CheckPeerTLS()); err != nil {
+	if err := errors.Join(u.checkScale(ctx), u.rollout.CheckPeerTLS(), u.checkVersions(ctx)); err != nil {
 		return err
 	}
 	return u.checkRestart(ctx, time.Now().Add(upgradeRestartWait))
@@ -101,9 +106,53 @@ func (u *upgradeCheck) checkScale(ctx context.Context) error {
 	return nil
 }
 
+const downtimeRolloutSteps = "run kubectl scale statefulset NAME --replicas=0, wait until its pods are deleted, " +
+	"and repeat this upgrade with --force-conflicts"
+
+// checkVersions returns an error if this image could not join the ready brokers. It ignores the
+// others, because the rollout may be about to repair them.
+func (u *upgradeCheck) checkVersions(ctx context.Context) error {
+	if len(u.rollout.Ready) == 0 {
+		return nil
+	}
+
+	// Like checkDisruption, the request has no credentials, bypasses proxies and skips verification.
+	anonymous := cli.AdminSettings{TLS: &tls.Config{InsecureSkipVerify: true}}
+	e, err := newAdminEndpoint(anonymous, u.clusterURL, disruptionCheckTimeout)
+	if err != nil {
+		return err
+	}
+	e.transport.Proxy = nil
+
+	cluster, err := fetchRunningCluster(ctx, e)
+	switch {
+	case err != nil && u.needsCluster():
+		return u.errUnsafeRestart(err)
+	case err != nil:
+		return nil
+	}
+
+	peers := slices.DeleteFunc(cluster.Nodes, func(n adminapi.NodeVersion) bool {
+		_, isReady := u.rollout.Ready[int(n.ID)]
+		isOnlyBroker := u.rollout.To == 1
+		return isOnlyBroker || !isReady && n.ID != unknownNode
+	})
+	return cmp.Or(cluster.checkLevels(), checkPeers(peers, downtimeRolloutSteps))
+}
+
+// needsCluster reports whether the rollout may start only after the cluster has confirmed its safety.
+func (u *upgradeCheck) needsCluster() bool {
+	return u.allowUnsafeRestart != u.rollout.ID() && u.rollout.NeedsRestartCheck()
+}
+
+func (u *upgradeCheck) errUnsafeRestart(cause error) error {
+	return fmt.Errorf("cannot restart the brokers safely: %w; retry later, or accept an outage by repeating "+
+		"this upgrade with allowUnsafeRestart=%s", cause, u.rollout.ID())
+}
+
 // checkRestart returns an error if the rollout requires can-restart, and it fails until deadline.
 func (u *upgradeCheck) checkRestart(ctx context.Context, deadline time.Time) error {
-	if u.allowUnsafeRestart == u.rollout.ID() || !u.rollout.NeedsRestartCheck() {
+	if !u.needsCluster() {
 		return nil
 	}
 
@@ -113,8 +162,7 @@ func (u *upgradeCheck) checkRestart(ctx context.Context, deadline time.Time) err
 			return nil
 		}
 		if !time.Now().Before(deadline) {
-			return fmt.Errorf("cannot restart the brokers safely: %w; retry later, or accept an outage by repeating "+
-				"this upgrade with allowUnsafeRestart=%s", err, u.rollout.ID())
+			return u.errUnsafeRestart(err)
 		}
 
 		select {

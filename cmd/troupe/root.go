@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/troupe-mq/troupe/actors/broker/faultinject"
+	"github.com/troupe-mq/troupe/actors/telemetry"
 	"github.com/troupe-mq/troupe/cmd/troupe/cli/commands"
 	"github.com/troupe-mq/troupe/cmd/troupe/internal/config"
 	"github.com/troupe-mq/troupe/cmd/troupe/internal/docgen"
@@ -96,8 +97,8 @@ func serverCommand() *cobra.Command {
 // nodeCommand returns a command that runs a node. newFaults returns the fault injector, or nil to
 // disable fault injection.
 func nodeCommand(newFaults func() (*faultinject.Faults, error)) *cobra.Command {
-	var file string
-	var check, kafkaImage bool
+	var file, address string
+	var check, upgrade, kafkaImage bool
 	var set, overrides []string
 	c := &cobra.Command{Use: "server", Short: "Run a node", Args: cobra.NoArgs, Long: serverHelp()}
 
@@ -105,6 +106,11 @@ func nodeCommand(newFaults func() (*faultinject.Faults, error)) *cobra.Command {
 		"path to troupe.yaml or a Kafka server.properties file")
 	c.Flags().BoolVar(&check, "check-config", false,
 		"validate and print the effective configuration, then exit (code 78 if invalid)")
+	c.Flags().BoolVar(&upgrade, "check-upgrade", false,
+		"check that this binary accepts the configuration and can join the running cluster, then exit")
+	c.Flags().StringVar(&address, "address", "",
+		"with --check-upgrade, HTTP address of a running node (default: this node's http.listen)")
+	c.MarkFlagsMutuallyExclusive("check-config", "check-upgrade")
 	c.Flags().BoolVar(&kafkaImage, "kafka-image", false,
 		"use the KAFKA_* variables, files and defaults of Kafka's container images")
 	c.Flags().StringArrayVar(&set, "set", nil, "broker setting, as name=value")
@@ -117,6 +123,10 @@ func nodeCommand(newFaults func() (*faultinject.Faults, error)) *cobra.Command {
 	}
 
 	c.RunE = func(c *cobra.Command, _ []string) error {
+		if address != "" && !upgrade {
+			return errors.New("flag --address requires --check-upgrade; to set the node's own address, use --listeners")
+		}
+
 		flags := map[string]string{}
 		for _, s := range config.Settings {
 			if f := c.Flags().Lookup(s.Flag()); f.Changed {
@@ -128,31 +138,27 @@ func nodeCommand(newFaults func() (*faultinject.Faults, error)) *cobra.Command {
 			File: file, Environ: os.Environ(), Flags: flags, Set: set, Catalog: catalog,
 			KafkaImage: currentKafkaImage(kafkaImage), Overrides: overrides,
 		})
+		if err != nil {
+			return invalidConfiguration(err)
+		}
 
 		warnings := io.Discard // A starting node logs the same warnings.
-		if check {
+		if check || upgrade {
 			warnings = c.ErrOrStderr()
 		}
-		if err == nil {
-			err = checkSecurity(cfg, warnings)
-		}
-		if err == nil {
-			err = errors.Join(checkObjectStoreURLs(cfg), startup.Check())
-		}
-		if err == nil && check {
-			err = checkDataFormat(cfg)
-		}
-		if err != nil {
-			return fmt.Errorf("invalid configuration:\n%w", err)
+		listeners, err := checkSecurity(cfg, warnings)
+		err = errors.Join(err, checkObjectStoreURLs(cfg), startup.Check())
+		if check || upgrade {
+			err = errors.Join(err, checkDataFormat(cfg), telemetry.CheckCollectorFiles(telemetryOptions(cfg)))
+			printConfigWarnings(warnings, cfg)
 		}
 
-		if check {
-			for _, w := range cfg.Warnings {
-				fmt.Fprintln(warnings, "warning:", w)
-			}
-			if len(cfg.Harmless) > 0 {
-				fmt.Fprintln(warnings, "ignoring settings that Troupe does not need:", strings.Join(cfg.Harmless, ", "))
-			}
+		switch {
+		case upgrade:
+			return checkUpgrade(c, cfg, address, listeners, err)
+		case err != nil:
+			return invalidConfiguration(err)
+		case check:
 			fmt.Fprint(c.OutOrStdout(), cfg)
 			return nil
 		}
@@ -167,6 +173,23 @@ func nodeCommand(newFaults func() (*faultinject.Faults, error)) *cobra.Command {
 		return nil
 	}
 	return c
+}
+
+// invalidConfiguration adds a heading to the errors of the startup checks. It returns nil for nil.
+func invalidConfiguration(err error) error {
+	if err == nil {
+		return nil
+	}
+	return fmt.Errorf("invalid configuration:\n%w", err)
+}
+
+func printConfigWarnings(out io.Writer, c *config.Config) {
+	for _, w := range c.Warnings {
+		fmt.Fprintln(out, "warning:", w)
+	}
+	if len(c.Harmless) > 0 {
+		fmt.Fprintln(out, "ignoring settings that Troupe does not need:", strings.Join(c.Harmless, ", "))
+	}
 }
 
 // checkDataFormat returns an error if this build could not open the node's data directory. A starting

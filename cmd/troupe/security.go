@@ -19,7 +19,7 @@ import (
 
 // checkSecurity validates the client authentication, peer TLS and audit settings, including the
 // files they refer to. It writes authentication warnings, such as ignored JAAS options, to warnings.
-func checkSecurity(c *config.Config, warnings io.Writer) error {
+func checkSecurity(c *config.Config, warnings io.Writer) (startup.Result, error) {
 	listeners, err := c.AllListeners().Check(authn.Options{
 		Settings: c.Kafka, HTTPS: c.HTTPS || c.RegistryServer.HTTPS,
 		DataDir: c.DataDir, Logger: slog.New(warningHandler{out: warnings}),
@@ -33,7 +33,7 @@ func checkSecurity(c *config.Config, warnings io.Writer) error {
 
 	_, peerErr := loadPeerIdentity(c.PeerTLS, metadata.NodeID(c.NodeID))
 	_, auditErr := auditOptions(c)
-	return errors.Join(err, peerErr, auditErr)
+	return listeners, errors.Join(err, peerErr, auditErr)
 }
 
 // warningHandler is a slog.Handler that prints warnings in the format of --check-config.

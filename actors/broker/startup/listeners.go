@@ -36,6 +36,8 @@ type Result struct {
 	RejectPeers bool
 	// Secured is set if the configuration restricts access by authentication or an authorizer.
 	Secured bool
+	// Anonymous lists the client listeners that require no authentication.
+	Anonymous []Listener
 	// Protection holds the part of the check that needs the open store.
 	Protection Protection
 }
@@ -59,6 +61,9 @@ func (l Listeners) Check(o authn.Options, remedies Remedies) (result Result, err
 		return Result{}, err
 	}
 
+	result.Anonymous = slices.DeleteFunc(slices.Clone(l.Clients), func(c Listener) bool {
+		return security.Listener(c.Name).RequiresAuthentication()
+	})
 	result.Secured = l.isSecured(security, o.Settings)
 	result.Protection = l.newProtection(o.DataDir, result.Secured, l.openListeners(security, o.Settings))
 	if err := result.Protection.checkMarks(); err != nil {

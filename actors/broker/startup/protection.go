@@ -100,18 +100,33 @@ func (p Protection) dependsOnContents() bool {
 	return readProtection(p.dir) == unrecorded && p.exposes(p.inferred)
 }
 
-// Enforce completes Listeners.Check for a directory without a mark, and then records the configured
-// protection. The caller must have opened the store, which locks the directory, and must not serve any
-// request before Enforce returns nil. storedImage is called only if the store's contents matter.
+// CheckContents completes Listeners.Check for a directory without a mark. It calls hasUsersOrACLs only
+// if the result matters.
+func (p Protection) CheckContents(hasUsersOrACLs func() (bool, error)) error {
+	if !p.dependsOnContents() {
+		return nil
+	}
+
+	found, err := hasUsersOrACLs()
+	switch {
+	case err != nil:
+		return p.errExposed(fmt.Sprintf("may contain users or ACLs (%v)", err))
+	case found:
+		return p.errExposed("contains users or ACLs")
+	}
+	return nil
+}
+
+// Enforce applies CheckContents to the stored metadata, and then records the configured protection.
+// The caller must have opened the store, which locks the directory, and must not serve any request
+// before Enforce returns nil.
 func (p Protection) Enforce(storedImage func() (*metadata.Image, error)) error {
-	if p.dependsOnContents() {
+	err := p.CheckContents(func() (bool, error) {
 		image, err := storedImage()
-		if err != nil {
-			return p.errExposed(fmt.Sprintf("may contain users or ACLs (%v)", err))
-		}
-		if len(image.Credentials) > 0 || image.ACLs != nil {
-			return p.errExposed("contains users or ACLs")
-		}
+		return err == nil && (len(image.Credentials) > 0 || image.ACLs != nil), err
+	})
+	if err != nil {
+		return err
 	}
 
 	// A run with only loopback listeners, as for a repair, is no decision to open the directory.

@@ -48,6 +48,12 @@ func headersFromEnv() map[string]string {
 	return all
 }
 
+// CheckTLS returns the error that New would return for the collector's certificate files.
+func CheckTLS() error {
+	_, err := tlsConfigFromEnv()
+	return err
+}
+
 // tlsConfigFromEnv loads the collector's CA and the client certificate, if configured.
 func tlsConfigFromEnv() (*tls.Config, error) {
 	c := &tls.Config{MinVersion: tls.VersionTLS12}

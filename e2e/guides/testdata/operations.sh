@@ -5,7 +5,8 @@
 @skip deployment daemon-reload
 @skip scaling kafka-4.example.com
 @skip scaling rsync -aS
-@skip upgrades troupe.new
+@skip upgrades scp
+@skip upgrades systemctl restart
 
 await_moves() { await '^moving 0, planned 0' troupe cluster moves; }
 # await_metadata waits until nodes 1 to 3 have applied the acknowledged changes to users, ACLs and tokens.
@@ -48,6 +49,9 @@ expect TOPIC_AUTHORIZATION_FAILED
 for n in 1 2 3; do echo 'delegation.token.secret.key: example' >> node-$n/troupe.yaml; done
 @run upgrades ./task build
 await ': healthy' troupe cluster status
+n=1
+@run upgrades cd node-$n
+expect 'node 1 can join'
 @run upgrades can-restart
 expect 'node 1 can be stopped'
 for n in 1 2 3; do

@@ -1,0 +1,180 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/troupe-mq/troupe/actors/broker/startup"
+	"github.com/troupe-mq/troupe/actors/security/authn"
+	"github.com/troupe-mq/troupe/cmd/troupe/internal/config"
+	"github.com/troupe-mq/troupe/protocol/adminapi"
+	"github.com/troupe-mq/troupe/protocol/configdef"
+)
+
+const downtimeUpgradeSteps = "once all have stopped, install this binary and start them. See " +
+	"https://github.com/troupe-mq/troupe/blob/main/docs/guides/upgrades.md#upgrade-with-downtime"
+
+// checkUpgrade implements `troupe server --check-upgrade`. It reports whether the configured node
+// could restart with this build while the other nodes keep running, and what would change. listeners
+// and configErr are the results of the startup checks. An empty address selects the node itself.
+func checkUpgrade(
+	c *cobra.Command, cfg *config.Config, address string, listeners startup.Result, configErr error,
+) error {
+	cluster, err := queryCluster(c.Context(), cfg, address)
+	if err != nil {
+		return errors.Join(invalidConfiguration(configErr), runtimeError{fmt.Errorf(
+			"cannot check the cluster; run this command while the node is running, or pass the --address of "+
+				"another node: %w", err)})
+	}
+	printChangedBehavior(c.OutOrStdout(), cluster.generation, cfg, listeners)
+
+	// The running node has locked its store, so it must supply what a starting node reads there.
+	contentsErr := listeners.Protection.CheckContents(func() (bool, error) {
+		return hasUsers(c.Context(), cfg, listeners.Anonymous)
+	})
+	configErr = invalidConfiguration(errors.Join(configErr, contentsErr))
+
+	peers := slices.DeleteFunc(cluster.Nodes, func(n adminapi.NodeVersion) bool { return n.ID == cfg.NodeID })
+	if err := cmp.Or(cluster.checkLevels(), checkPeers(peers, downtimeUpgradeSteps), checkRunning(peers)); err != nil {
+		return errors.Join(configErr, runtimeError{err})
+	}
+	if configErr != nil {
+		return configErr
+	}
+
+	fmt.Fprintf(c.OutOrStdout(), "node %d can join the running cluster with build %s\n", cfg.NodeID, version())
+	return nil
+}
+
+// checkRunning returns an error if a node is down, because its version is then unknown.
+func checkRunning(nodes []adminapi.NodeVersion) error {
+	var down []string
+	for _, n := range nodes {
+		if n.MaxPeerProtocol == 0 {
+			down = append(down, nodeName(n.ID))
+		}
+	}
+
+	if down == nil {
+		return nil
+	}
+	return fmt.Errorf("cannot check the version of %s: start every node, then repeat the check",
+		strings.Join(down, ", "))
+}
+
+// queryCluster uses the credentials of the other admin commands, or the node's admin token.
+func queryCluster(ctx context.Context, cfg *config.Config, address string) (runningCluster, error) {
+	a := &adminClient{
+		address: cmp.Or(address, startup.LocalAddress(cfg.HTTPListen)),
+		token:   cfg.AdminToken, caFile: os.Getenv("TROUPE_ADMIN_CA"),
+	}
+	s, err := a.settings()
+	if err != nil {
+		return runningCluster{}, err
+	}
+
+	e, err := newAdminEndpoint(s, s.Addresses[0], defaultResponseTimeout)
+	if err != nil {
+		return runningCluster{}, err
+	}
+	return fetchRunningCluster(ctx, e)
+}
+
+// userQueryTimeout limits the attempts of hasUsers on each listener.
+const userQueryTimeout = 15 * time.Second
+
+// hasUsers asks the running node for its SCRAM users, through the first anonymous listener that
+// responds. It cannot ask for ACLs, because a node without an authorizer does not list them.
+func hasUsers(ctx context.Context, cfg *config.Config, anonymous []startup.Listener) (found bool, err error) {
+	err = errors.New("the node has no listener for anonymous clients")
+	for _, l := range anonymous {
+		opts := []kgo.Opt{kgo.SeedBrokers(startup.LocalAddress(l.Listen))}
+		protocol, _ := authn.ProtocolOf(l.Name, cfg.Kafka["listener.security.protocol.map"]) // validated
+		if protocol.TLS() {
+			opts = append(opts, kgo.DialTLSConfig(&tls.Config{InsecureSkipVerify: true})) // Nothing secret is sent.
+		}
+
+		if found, err = queryUsers(ctx, opts); err == nil {
+			break
+		}
+	}
+	return found, err
+}
+
+func queryUsers(ctx context.Context, opts []kgo.Opt) (found bool, err error) {
+	client, err := kgo.NewClient(opts...)
+	if err != nil {
+		return false, err
+	}
+	defer client.Close()
+
+	ctx, cancel := context.WithTimeout(ctx, userQueryTimeout)
+	defer cancel()
+
+	// The advertised addresses may be unreachable from the node's own machine.
+	resp, err := kmsg.NewPtrDescribeUserSCRAMCredentialsRequest().RequestWith(ctx, client.SeedBrokers()[0])
+	if err != nil {
+		return false, err
+	}
+	return len(resp.Results) > 0, kerr.ErrorForCode(resp.ErrorCode)
+}
+
+// behaviorChange describes how this build treats a valid configuration, and the first generation
+// that does so.
+type behaviorChange struct {
+	since   generation
+	applies bool
+	text    string
+}
+
+// printChangedBehavior prints the changes that affect a node which now runs the given generation.
+// listeners is the result of the startup checks.
+func printChangedBehavior(out io.Writer, running generation, cfg *config.Config, listeners startup.Result) {
+	servesAnonymousHTTP := len(listeners.Anonymous) > 0 && cfg.AdminToken == ""
+	hasAuthenticatedListener := len(listeners.Anonymous) < len(cfg.Listeners)
+	hasExternalAnonymousListener := slices.ContainsFunc(listeners.Anonymous, func(l startup.Listener) bool {
+		return !startup.IsLoopback(l.Listen)
+	})
+
+	for _, change := range []behaviorChange{
+		{
+			since:   generationProtocol4,
+			applies: hasExternalAnonymousListener && hasAuthenticatedListener && !cfg.AllowAnonymousHTTP,
+			text: "remote clients of /metrics, the admin API and the schema registry must log in, because a listener " +
+				"requires authentication; see metrics.allow.anonymous and http.allow.anonymous",
+		},
+		{
+			since: generationProtocol4, applies: listeners.RejectPeers,
+			text: "while this secured node is the only member, other nodes can join it only with peer TLS or " +
+				"peer.allow.anonymous",
+		},
+		{
+			since: generationCurrent, applies: listeners.Secured && servesAnonymousHTTP,
+			text: "this node is secured, so a local address may no longer authorize changes in the admin API and the " +
+				"console; run commands as the node's user, or log in",
+		},
+		{
+			since:   generationCurrent,
+			applies: !strings.EqualFold(cfg.Kafka[configdef.RaiseTwoReplicas], "false"),
+			text: "a reassignment down to two replicas is rejected, unless " + configdef.RaiseTwoReplicas +
+				" is false",
+		},
+	} {
+		if change.applies && running < change.since {
+			fmt.Fprintln(out, "changed:", change.text)
+		}
+	}
+}

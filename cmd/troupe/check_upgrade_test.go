@@ -1,0 +1,225 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"log/slog"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/troupe-mq/troupe/actors/broker"
+	"github.com/troupe-mq/troupe/actors/transport"
+	"github.com/troupe-mq/troupe/cmd/troupe/internal/kubernetes"
+	"github.com/troupe-mq/troupe/protocol/adminapi"
+	"github.com/troupe-mq/troupe/raft/metadata"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
+)
+
+// serveRoutes serves each body as JSON at its path, and returns the server's URL. A nil body
+// requires credentials.
+func serveRoutes(t *testing.T, bodies map[string]any) string {
+	t.Helper()
+	m := http.NewServeMux()
+	for path, body := range bodies {
+		m.HandleFunc("GET "+path, func(w http.ResponseWriter, _ *http.Request) {
+			if body == nil {
+				http.Error(w, "authentication required", http.StatusUnauthorized)
+				return
+			}
+			_ = json.NewEncoder(w).Encode(body) // The client reports a truncated response.
+		})
+	}
+
+	s := httptest.NewServer(m)
+	t.Cleanup(s.Close)
+	return s.URL
+}
+
+// versionRoutes returns the routes of a cluster whose nodes, from ID 0, have one protocol each.
+func versionRoutes(level int16, protocols ...int) map[string]any {
+	v := adminapi.Versions{Features: map[string]int16{metadata.ClusterVersion: level}}
+	for id, p := range protocols {
+		v.Nodes = append(v.Nodes, adminapi.NodeVersion{ID: int32(id), Version: "v0", MinPeerProtocol: p, MaxPeerProtocol: p})
+	}
+	return map[string]any{"/version": v}
+}
+
+// runCheckUpgrade returns the output of the check for node 0, followed by its error.
+func runCheckUpgrade(t *testing.T, routes map[string]any, args ...string) (output string, code int) {
+	t.Helper()
+	c, out := rootCommand(), &strings.Builder{}
+	c.SetOut(out)
+	c.SetErr(out)
+	ran, err := run(c, append([]string{
+		"server", "--check-upgrade", "--node.id=0", "--data.dir=" + t.TempDir(), "--listeners=PLAINTEXT://localhost:9092",
+		"--address=" + serveRoutes(t, routes),
+	}, args...))
+	if err != nil {
+		return out.String() + err.Error(), exitCode(ran, err)
+	}
+	return out.String(), 0
+}
+
+var oldStatus = adminapi.ClusterStatus{Nodes: []adminapi.NodeHealth{
+	{ID: 0, Up: true, Version: "old"}, {ID: 1, Up: true, Version: "old"},
+}}
+
+func TestCheckUpgradeAndHookRejectIncompatibleCluster(t *testing.T) {
+	own := transport.LocalVersion("").MaxProtocol
+	const down = 0
+	for name, test := range map[string]struct {
+		routes map[string]any
+		want   string // in the error; empty if the upgrade is possible
+		// hookAllows is set if the hook leaves the problem to its can-restart check.
+		hookAllows bool
+	}{
+		"same protocol":     {routes: versionRoutes(1, own, own)},
+		"single node":       {routes: versionRoutes(1, 3), hookAllows: true},
+		"previous release":  {routes: map[string]any{"/readyz": "", "/debug/progress": nil, "/admin/status": oldStatus}},
+		"one old peer":      {routes: versionRoutes(1, own, 3), want: "node 1 uses peer protocol 3 (build v0)"},
+		"newer level":       {routes: versionRoutes(99, own, own), want: "a build that supports 99"},
+		"peer is down":      {routes: versionRoutes(1, own, down), want: "version of node 1", hookAllows: true},
+		"other HTTP server": {want: "not the HTTP address of a Troupe node"},
+		"protocol 3": {
+			routes: map[string]any{"/readyz": "", "/admin/status": oldStatus},
+			want:   "node 1 uses peer protocol 3 (build old)\nInstead, stop all nodes together",
+		},
+		"protocol 3 without credentials": {
+			routes: map[string]any{"/readyz": "", "/admin/status": nil},
+			want:   "the responding node uses peer protocol 3",
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			output, code := runCheckUpgrade(t, test.routes)
+			isPossible := test.want == ""
+			if (code == 0) != isPossible || strings.Contains(output, "node 0 can join") != isPossible ||
+				!strings.Contains(output, test.want) {
+				t.Errorf("got exit code %d and %q, want the error %q", code, output, test.want)
+			}
+
+			old := kubernetes.Revision{Checksum: "old"}
+			hook := upgradeCheck{
+				clusterURL: serveRoutes(t, test.routes),
+				rollout:    kubernetes.Rollout{From: 3, To: 3, Ready: map[int]kubernetes.Revision{0: old, 1: old, 2: old}},
+			}
+			if name == "single node" {
+				hook.rollout.From, hook.rollout.To = 1, 1
+			}
+			err := hook.checkVersions(t.Context())
+			if (err == nil) != (isPossible || test.hookAllows) || err != nil && !strings.Contains(err.Error(), test.want) {
+				t.Errorf("the hook returned %v, want the error %q", err, test.want)
+			}
+		})
+	}
+}
+
+// A rollback must be able to replace the broker that a failed rollout has left incompatible.
+func TestUpgradeHookIgnoresUnreadyBrokers(t *testing.T) {
+	own := transport.LocalVersion("").MaxProtocol
+	hook := upgradeCheck{
+		clusterURL: serveRoutes(t, versionRoutes(1, own, own, own+9)),
+		rollout:    kubernetes.Rollout{From: 3, To: 3, Ready: map[int]kubernetes.Revision{0: {}, 1: {}}},
+	}
+	if err := hook.checkVersions(t.Context()); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestCheckUpgradeReportsConfigurationAndCluster(t *testing.T) {
+	output, code := runCheckUpgrade(t, versionRoutes(1, 3, 3), "--set=audit.allowed.operations=x")
+	if code == 0 || !strings.Contains(output, "audit.allowed.operations") || !strings.Contains(output, "peer protocol 3") {
+		t.Errorf("got exit code %d and %q, want both errors", code, output)
+	}
+
+	output, code = runCheckUpgrade(t, versionRoutes(1, 4, 4), "--set=audit.allowed.operations=x")
+	if code != exitConfig || strings.Contains(output, "can join") {
+		t.Errorf("got exit code %d and %q, want a rejected configuration", code, output)
+	}
+}
+
+func TestCheckUpgradeReportsChangedBehavior(t *testing.T) {
+	const localChanges, peers = "a local address may no longer", "other nodes can join it only"
+	for name, test := range map[string]struct {
+		routes map[string]any
+		want   []string
+	}{
+		"current":          {versionRoutes(1, 4), nil},
+		"previous release": {map[string]any{"/readyz": "", "/debug/progress": nil}, []string{localChanges}},
+		"protocol 3":       {map[string]any{"/readyz": ""}, []string{localChanges, peers}},
+	} {
+		output, _ := runCheckUpgrade(t, test.routes, "--set=replication.factor.raise.enable=false",
+			"--set=authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer")
+		isMissing := func(text string) bool { return !strings.Contains(output, text) }
+		if strings.Count(output, "changed: ") != len(test.want) || slices.ContainsFunc(test.want, isMissing) {
+			t.Errorf("%s: got %q, want the changes %q", name, output, test.want)
+		}
+	}
+}
+
+// Only the running node knows whether its unmarked directory counts as secured.
+func TestCheckUpgradeRejectsOpenListenerOnDirectoryWithUsers(t *testing.T) {
+	b, err := broker.Start(t.Context(), broker.Config{
+		NodeID: 1, DataDir: t.TempDir(), Logger: slog.New(slog.DiscardHandler),
+		Listeners: []broker.Listener{{Name: "PLAINTEXT", Listen: "127.0.0.1:0"}},
+		Control:   broker.Endpoint{Listen: "127.0.0.1:0"}, Bulk: broker.Endpoint{Listen: "127.0.0.1:0"},
+		Disk: broker.Disk{MinFreeBytes: broker.Disabled, MinFreePercent: broker.Disabled, BallastBytes: broker.Disabled},
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = b.Stop(context.Background()) }) // Other tests cover the shutdown.
+	polltest.Until(t, "the node is ready", func() bool { return b.CheckReady() == nil })
+
+	address := b.Addresses().Kafka[0].Listen
+	_, port, _ := net.SplitHostPort(address)
+	dir := t.TempDir()
+	if err := os.Mkdir(filepath.Join(dir, "store"), 0o700); err != nil {
+		t.Fatal(err)
+	}
+
+	check := func(args ...string) (string, int) {
+		return runCheckUpgrade(t, versionRoutes(1, 4), append(args, "--data.dir="+dir, "--listeners=PLAINTEXT://:"+port,
+			"--control.listen=localhost:1", "--bulk.listen=localhost:2", "--http.listen=localhost:3")...)
+	}
+	if output, code := check(); code != 0 {
+		t.Errorf("without users: got exit code %d and %q, want success", code, output)
+	}
+
+	user := kadm.UpsertSCRAM{User: "a", Mechanism: kadm.ScramSha256, Iterations: 4096, Password: "secret"}
+	admin, err := kadm.NewOptClient(kgo.SeedBrokers(address))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer admin.Close()
+	if _, err := admin.AlterUserSCRAMs(t.Context(), nil, []kadm.UpsertSCRAM{user}); err != nil {
+		t.Fatal(err)
+	}
+	if output, code := check(); code != exitConfig || !strings.Contains(output, dir+" contains users or ACLs") {
+		t.Errorf("got exit code %d and %q, want a rejection", code, output)
+	}
+	if output, code := check("--security.insecure=true"); code != 0 {
+		t.Errorf("with the opt-out: got exit code %d and %q, want success", code, output)
+	}
+}
+
+func TestCheckUpgradeRejectsCRLInCollectorCA(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "ca.pem")
+	if err := os.WriteFile(file, []byte("-----BEGIN X509 CRL-----\nAA==\n-----END X509 CRL-----\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	t.Setenv("OTEL_EXPORTER_OTLP_CERTIFICATE", file)
+
+	output, code := runCheckUpgrade(t, versionRoutes(1, 4), "--otlp.endpoint=https://localhost:1")
+	if code != exitConfig || !strings.Contains(output, "certificate revocation list") {
+		t.Errorf("got exit code %d and %q, want a rejection", code, output)
+	}
+}
