@@ -9,7 +9,7 @@ import (
 	"github.com/troupe-mq/troupe/storage/badger"
 )
 
-// This file defines all thresholds of the write-ahead log. ADR 7 has the measurements.
+// This file defines all thresholds of the write-ahead log. ADR 7 explains the design.
 
 // Routing. A write is appended to the WAL unless it is large. The data of a large write bypasses the
 // WAL, so that it is written only once: it is staged in extents, or commits directly to Badger.

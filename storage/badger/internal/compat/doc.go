@@ -7,5 +7,5 @@
 // error and leaves Badger unmodified.
 //
 // defects_test.go reproduces the Badger defects that the store works around. ADR 9 describes the
-// defects, the proposed upstream fixes and the procedure for upgrading Badger.
+// defects, their workarounds and the procedure for upgrading Badger.
 package compat
