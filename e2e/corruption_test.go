@@ -11,6 +11,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/dgraph-io/badger/v4"
+
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 	"github.com/troupe-mq/troupe/e2e/internal/history"
 	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
@@ -102,6 +104,7 @@ func TestScrubDetectsColdCorruption(t *testing.T) {
 	r.victim.Restart()
 	c.WaitReady()
 	c.WaitInSync(rejoinTopic)
+	waitCompacted(t, r.victim)
 	r.victim.ExpectCrash()
 	t.Logf("flipped %s", r.victim.Flip(rand.New(rand.NewPCG(1, 1)), "*.sst"))
 	if code, out := r.victim.WaitExit(polltest.HangTimeout); code == 0 {
@@ -161,4 +164,34 @@ func TestOnlyReplicaRecoversAfterFilesAreRestored(t *testing.T) {
 	n.Restart()
 	c.WaitInSync(rejoinTopic)
 	r.waitStorageVerified()
+}
+
+// waitCompacted waits until Badger has compacted the node's flushed tables and deleted them. Damage
+// to such a table would disappear with it.
+func waitCompacted(t *testing.T, n *cluster.Node) {
+	t.Helper()
+	dir := filepath.Join(n.Data(), "store")
+	polltest.Eventually(t, "the flushed tables are compacted", func(context.Context) error {
+		f, err := os.Open(filepath.Join(dir, badger.ManifestFilename))
+		if err != nil {
+			return err
+		}
+		defer f.Close()
+
+		manifest, _, err := badger.ReplayManifestFile(f, 0, badger.DefaultOptions(dir))
+		if err != nil {
+			return err
+		}
+		for id, table := range manifest.Tables {
+			if table.Level == 0 {
+				return fmt.Errorf("table %d is in level 0", id)
+			}
+		}
+
+		files, err := filepath.Glob(filepath.Join(dir, "*.sst"))
+		if err == nil && len(files) != len(manifest.Tables) {
+			return fmt.Errorf("got files %v for %d tables", files, len(manifest.Tables))
+		}
+		return err
+	})
 }

@@ -311,16 +311,10 @@ func TestManifestTornTailVersusCorruptLength(t *testing.T) {
 // record.
 func TestMinimalManifestBitFlips(t *testing.T) {
 	longtest.Require(t)
-	dir := t.TempDir()
-	s := mustOpen(t, dir)
-	mustWrite(t, s, newLogGenerator(1, 8, 100).nextAppend(1))
-	mustClose(t, s)
-
+	s := newOneTableStore(t)
+	dir, original := s.dir, s.manifest
 	path := filepath.Join(dir, "MANIFEST")
-	original, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
+
 	o := testOptions(t, dir)
 	o.setDefaults()
 	b := o.badgerOptions(&failStopLogger{log: o.Logger, fatal: o.Fatal})

@@ -78,6 +78,10 @@ type Options struct {
 	// Tests set these to control the index scan.
 	inlineIndexKeys int64
 	beforeIndexScan func(context.Context) // delays a background scan
+
+	// Tests that depend on table IDs or manifest records set disableCompactions. Otherwise, Badger
+	// can replace a table at any time, even the table that Close has just flushed.
+	disableCompactions bool
 }
 
 // Advise selects whether madvise is applied to active log files.
@@ -208,6 +212,11 @@ const (
 const maxImmutableMemtables = 3
 
 func (o *Options) badgerOptions(log *failStopLogger) badger.Options {
+	compactors := 2
+	if o.disableCompactions {
+		compactors = 0
+	}
+
 	return badger.DefaultOptions(o.Dir).
 		WithSyncWrites(true).
 		WithReadOnly(o.readOnly).
@@ -228,6 +237,6 @@ func (o *Options) badgerOptions(log *failStopLogger) badger.Options {
 		// Each flushed table overlaps all logs, so its compaction rewrites the entire base level.
 		WithBaseLevelSize(o.MemTableBytes).
 		WithValueLogFileSize(o.badgerFileBytes()).
-		WithNumCompactors(2).
+		WithNumCompactors(compactors).
 		WithLogger(log)
 }

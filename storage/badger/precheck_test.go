@@ -17,7 +17,8 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// oneTableStore is a closed store whose only table has ID 1.
+// oneTableStore is a closed store whose only table has ID 1. Its manifest has two records: the
+// empty initial record, and the creation of that table.
 type oneTableStore struct {
 	t        *testing.T
 	dir      string
@@ -30,7 +31,9 @@ func newOneTableStore(t *testing.T) oneTableStore {
 	t.Helper()
 	dir := t.TempDir()
 	log := newLogGenerator(1, retainAll, 100)
-	s := mustOpen(t, dir)
+	o := testOptions(t, dir)
+	o.disableCompactions = true
+	s := mustOpenWith(t, o)
 	mustWrite(t, s, log.nextAppend(100))
 	mustClose(t, s)
 
