@@ -209,7 +209,8 @@ func (s *httpSite) storeFixtures() {
 		s.require(s.registry, "hostile", "PUT /config/"+f.name,
 			`{"defaultMetadata":{"properties":{`+numbered(10_000, `"%x":"",`)+`"":""}}}`)
 
-		s.cluster.CreateTopic(f.name, 1, 1)
+		s.cluster.CreateTopicWithConfig(f.name, 1, 1,
+			map[string]*string{"errors.deadletterqueue.group.enable": new("true")})
 		value, headers := []byte(f.value), make([]kgo.RecordHeader, f.headers)
 		if f.hasID {
 			value = append(binary.BigEndian.AppendUint32([]byte{0}, stored.ID), value...)

@@ -27,9 +27,15 @@ import (
 
 const deadLettersPath = "/console/group/letters?name=crew"
 
-// configureDeadLetterTopic sets dlq.jobs as the dead-letter topic of group crew.
+// configureDeadLetterTopic makes the existing topic dlq.jobs the dead-letter topic of group crew.
 func configureDeadLetterTopic(t *testing.T, client *kgo.Client) {
 	t.Helper()
+	enable := []kadm.AlterConfig{{Name: "errors.deadletterqueue.group.enable", Value: new("true")}}
+	altered, err := kadm.NewClient(client).AlterTopicConfigs(t.Context(), enable, "dlq.jobs")
+	if err != nil || altered[0].Err != nil {
+		t.Fatal(altered, err)
+	}
+
 	set := kmsg.NewPtrIncrementalAlterConfigsRequest()
 	set.Resources = []kmsg.IncrementalAlterConfigsRequestResource{{
 		ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: "crew",

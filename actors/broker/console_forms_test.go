@@ -11,7 +11,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/troupe-mq/troupe/actors/broker"
 )
@@ -174,15 +173,7 @@ func TestConsoleRedrivesSelectedRecords(t *testing.T) {
 		createTopic(t, client, name, 1, nil)
 	}
 	checkContains(t, getPage(t, b, "/console/group/letters?name=crew"), "This group has no dead-letter topic")
-	set := kmsg.NewPtrIncrementalAlterConfigsRequest()
-	set.Resources = []kmsg.IncrementalAlterConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeGroupConfig,
-		ResourceName: "crew",
-		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{
-			{Name: "errors.deadletterqueue.topic.name", Value: new("dlq.jobs")},
-		}}}
-	if resp, err := set.RequestWith(t.Context(), client); err != nil || resp.Resources[0].ErrorCode != 0 {
-		t.Fatal(resp, err)
-	}
+	configureDeadLetterTopic(t, client)
 	initShareOffsets(t, client, "jobs")
 	deadLetter := func(group, topic, value string) *kgo.Record {
 		r := &kgo.Record{Topic: "dlq.jobs", Value: []byte(value)}

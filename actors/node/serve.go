@@ -175,12 +175,13 @@ func (b *builder) openCoordinators() error {
 	})
 
 	b.shares = sharemgr.New(b.nodeCtx, sharemgr.Options{
-		Coordinator: options,
-		Groups:      b.groups,
-		Leaders:     b.leaders,
-		Memory:      b.config.Memory / shareStateMemoryDivisor,
-		Client:      internalClient{b.services},
-		Tracer:      b.config.Tracer,
+		Coordinator:  options,
+		Groups:       b.groups,
+		Leaders:      b.leaders,
+		Memory:       b.config.Memory / shareStateMemoryDivisor,
+		Client:       internalClient{b.services},
+		SyncMetadata: b.meta.Sync,
+		Tracer:       b.config.Tracer,
 	})
 	b.register(component{name: "share groups", rpcs: b.shares.RegisterRPCs, close: withoutError(b.shares.Close)})
 	return nil

@@ -33,6 +33,8 @@ type actor struct {
 
 	phase  phase
 	demand demand
+	// replicaRemoved ends the dead-letter writes. If the partition moved, its leader resumes them.
+	replicaRemoved bool
 
 	// epoch is the leader epoch in which the state was requested.
 	epoch    int32
@@ -47,6 +49,7 @@ type actor struct {
 	stateWriteInFlight  bool              // only while the state is loaded
 	deadLettersInFlight bool              // in any phase: the write continues when the state is unloaded
 	priorDeadLetters    *deadLetterResult // result of a write started by an unloaded state or a previous actor
+	deadLetterRetry     deadLetterRetry
 
 	loadErr         *protocol.Error         // last load failure, reported to the next fetch
 	queuedAcks      []*AckRequest           // waiting for the state to load
@@ -67,7 +70,8 @@ type (
 	viewChanged    struct{}                // the replica published a new view
 	timerFired     struct{ at int64 }      // the deadline timer expired
 	memberLeft     struct{ member string } // a member's session ended
-	closeRequested struct{}                // the last member left or the replica was removed
+	closeRequested struct{}                // the last member left or the replica was replaced
+	replicaRemoved struct{}                // the replica was deleted or moved; its last view may still show it leading
 	// partitionUnused reports that no share session includes the partition.
 	partitionUnused struct{}
 
@@ -108,7 +112,7 @@ func (a *actor) HandleBatch(messages []any) {
 		case *seekResult:
 			a.onSeekResult(m)
 		case *deadLetterResult:
-			a.onDeadLetterResult(m)
+			a.onDeadLetterResult(now, m)
 		case memberLeft:
 			if a.isLoaded() {
 				a.delivery.Release(now, m.member)
@@ -116,6 +120,9 @@ func (a *actor) HandleBatch(messages []any) {
 			}
 		case closeRequested:
 			a.demand = demandClosing
+		case replicaRemoved:
+			a.demand = demandClosing
+			a.replicaRemoved = true
 		case partitionUnused:
 			if a.demand == demandInUse {
 				a.demand = demandIdle
@@ -129,6 +136,7 @@ func (a *actor) HandleBatch(messages []any) {
 
 	a.progress.Store(nil)
 	if a.isLoaded() {
+		a.retryDeadLettersIfDue(now)
 		a.writeDeadLetters()
 		a.persistState(now)
 		progress := a.delivery.Progress()
@@ -168,6 +176,7 @@ func (a *actor) unloadState(cause *protocol.Error) {
 	a.delivery = nil
 	a.stateWriteInFlight = false
 	a.loadErr = nil
+	a.deadLetterRetry.reset()
 	a.traces.reset()
 
 	callbacks := append(a.writing, a.unsaved...)
@@ -372,7 +381,8 @@ func (a *actor) persistState(now int64) {
 // maxTimerMS caps the timer duration, because delivery times can be centuries away.
 const maxTimerMS = 24 * 60 * 60 * 1000
 
-// scheduleTimer arms the timer for the next record deadline or permitted state write.
+// scheduleTimer arms the timer for the next record deadline, permitted state write or dead-letter
+// retry.
 func (a *actor) scheduleTimer(now int64) {
 	due := int64(0)
 	if a.isLoaded() {
@@ -380,6 +390,9 @@ func (a *actor) scheduleTimer(now int64) {
 		writeDelayed := !a.stateWriteInFlight && a.nextWriteAt > now
 		if writeDelayed && (due == 0 || a.nextWriteAt < due) {
 			due = a.nextWriteAt
+		}
+		if retry := &a.deadLetterRetry; retry.isWaiting() && (due == 0 || retry.dueAt < due) {
+			due = retry.dueAt
 		}
 	}
 	if due == a.timerDeadline && a.timer != nil {

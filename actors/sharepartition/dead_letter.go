@@ -10,12 +10,11 @@ import (
 	"github.com/troupe-mq/troupe/protocol/sharedelivery"
 )
 
-// deadLetterResult reports that a dead-letter write has finished with all offsets below upto.
+// deadLetterResult reports that an attempt to write ranges has finished.
 type deadLetterResult struct {
+	deadletter.Result
 	delivery *sharedelivery.Partition
 	ranges   []sharedelivery.DeadLetter
-	upto     int64
-	dropErr  error // reason that the records were dropped; nil if written
 }
 
 // writeDeadLetters starts writing the pending dead-letter records. At most one write is in flight.
@@ -25,7 +24,7 @@ type deadLetterResult struct {
 // is written. Finally, its Archived state is persisted. A new leader that loads Archiving repeats
 // the second step, so a failover can duplicate a dead-letter record but does not omit it.
 func (a *actor) writeDeadLetters() {
-	if a.deadLettersInFlight || !a.isActive() {
+	if a.deadLettersInFlight || !a.isActive() || a.replicaRemoved || a.deadLetterRetry.isWaiting() {
 		return
 	}
 
@@ -43,10 +42,10 @@ func (a *actor) writeDeadLetters() {
 	ref := a.target.Replica
 	epoch := a.epoch
 	a.host.submitDeadLetters(a, a.delivery, deadletter.Request{
-		Key:    a.target.Key,
-		To:     a.group.DeadLetter,
-		Ranges: pending,
-		Read:   func(offset int64) (batch.Batch, error) { return batchAt(ref, offset) },
+		Key:      a.target.Key,
+		LogStart: ref.View().LogStart,
+		Ranges:   pending,
+		Read:     func(offset int64) (batch.Batch, error) { return batchAt(ref, offset) },
 		IsLeader: func() bool {
 			v := ref.View()
 			return v.Role == replica.Leader && v.Epoch == epoch
@@ -66,27 +65,30 @@ func (h *Host) submitDeadLetters(requester *actor, delivery *sharedelivery.Parti
 		return
 	}
 
-	var dropErr error
-	request.OnDropped = func(err error) { dropErr = err }
-	h.options.WriteDeadLetters(request, func(upto int64) {
+	h.options.WriteDeadLetters(request, func(result deadletter.Result) {
 		h.mu.Lock()
 		all := h.deadLetterWaiters[request.Key]
 		delete(h.deadLetterWaiters, request.Key)
 		h.mu.Unlock()
 
 		for _, p := range all {
-			p.send(&deadLetterResult{delivery: delivery, ranges: request.Ranges, upto: upto, dropErr: dropErr})
+			p.send(&deadLetterResult{Result: result, delivery: delivery, ranges: request.Ranges})
 		}
 	})
 }
 
 // onDeadLetterResult applies a write result. If the state was reloaded meanwhile and still lists
 // the records as pending, the result is saved for the next writeDeadLetters call.
-func (a *actor) onDeadLetterResult(m *deadLetterResult) {
+func (a *actor) onDeadLetterResult(now int64, m *deadLetterResult) {
 	a.deadLettersInFlight = false
 	if m.delivery == a.delivery {
-		a.delivery.CompleteDeadLetters(m.upto)
+		a.delivery.CompleteDeadLetters(m.Upto)
 		a.traces.onDeadLetterResult(m)
+		if m.Err != nil {
+			a.deadLetterRetry.schedule(now, m.Err)
+		} else {
+			a.deadLetterRetry.reset()
+		}
 		return
 	}
 
@@ -103,10 +105,10 @@ func (r *deadLetterResult) completedPrefix(pending []sharedelivery.DeadLetter) i
 			i := slices.IndexFunc(r.ranges, func(w sharedelivery.DeadLetter) bool {
 				return w.First <= offset && offset <= w.Last
 			})
-			if i < 0 || offset >= r.upto {
+			if i < 0 || offset >= r.Upto {
 				return offset
 			}
-			offset = min(r.ranges[i].Last+1, r.upto)
+			offset = min(r.ranges[i].Last+1, r.Upto)
 		}
 	}
 	return pending[len(pending)-1].Last + 1

@@ -10,7 +10,8 @@
 // # Invariants
 //
 //   - An actor exists only while its replica is local and a member fetches from it or holds its
-//     records. A later actor starts from the persisted state.
+//     records, or a dead letter is pending. A later actor starts from the persisted state.
+//   - A record whose dead-letter write fails stays incomplete, and other records are still delivered.
 //   - An empty fetch completes immediately, even before the state is loaded, so an unavailable
 //     state never delays other partitions.
 //   - A fetch that acquires records completes only after a quorum confirms leadership, and fails if

@@ -27,10 +27,9 @@ type Options struct {
 	// State sends a command to the share coordinator without blocking. It must call done exactly
 	// once, on any goroutine, within a bounded time.
 	State func(c sharestate.Command, done sharestate.Callback)
-	// WriteDeadLetters starts a dead-letter write without blocking. It must call done exactly once,
-	// on any goroutine, with the offset below which no work remains. The time is bounded unless the
-	// node stops.
-	WriteDeadLetters func(o deadletter.Request, done func(upto int64))
+	// WriteDeadLetters starts an attempt to write dead letters, without blocking. It must call done
+	// exactly once, on any goroutine. The time is bounded unless the node stops.
+	WriteDeadLetters func(r deadletter.Request, done func(deadletter.Result))
 	Tracer           *tracing.Tracer // nil while tracing is off
 }
 
@@ -223,14 +222,23 @@ func (h *Host) RemoveRaftGroup(raftGroup storage.RaftGroupID) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 
+	isRemoved := func(a *actor) bool { return a.target.Replica.RaftGroup == raftGroup }
 	for _, local := range h.groups {
 		maps.DeleteFunc(local.actors, func(_ sharestate.Key, handle *actorHandle) bool {
-			removed := handle.actor.target.Replica.RaftGroup == raftGroup
-			if removed {
-				handle.Send(closeRequested{})
-			}
-			return removed
+			return isRemoved(handle.actor)
 		})
+	}
+
+	// This includes actors without members, which can be retrying dead letters.
+	var removed []*actor
+	for a := range h.running {
+		if isRemoved(a) {
+			removed = append(removed, a)
+		}
+	}
+	slices.SortFunc(removed, compareStartOrder)
+	for _, a := range removed {
+		a.send(replicaRemoved{})
 	}
 }
 

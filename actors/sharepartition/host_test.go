@@ -54,11 +54,11 @@ type testHost struct {
 	memoryFull          atomic.Bool      // state writes fail with ErrMemoryLimit
 	deposed             atomic.Bool      // leadership confirmation fails while the replica still acts as leader
 	lockMS              int64
-	lookback            time.Duration           // 0 starts at the earliest offset
-	deadLetterRequests  chan deadletter.Request // submitted dead-letter writes
-	written             atomic.Int64            // end offset reported for dead-letter writes; 0 leaves them in flight
-	deadLetterCallbacks chan func(int64)        // completion callbacks of in-flight writes
-	spans               spanRecorder            // spans that were recorded
+	lookback            time.Duration                // 0 starts at the earliest offset
+	deadLetterRequests  chan deadletter.Request      // submitted dead-letter writes
+	written             atomic.Int64                 // end offset of dead-letter writes; 0 leaves them in flight
+	deadLetterCallbacks chan func(deadletter.Result) // completion callbacks of in-flight writes
+	spans               spanRecorder                 // spans that were recorded
 
 	onStateWrite atomic.Pointer[func()] // called after each state write
 }
@@ -77,7 +77,7 @@ func newTestHost(t *testing.T) *testHost {
 		coordinatorLock:     actors.NewSemaphore(),
 		lockMS:              time.Hour.Milliseconds(),
 		deadLetterRequests:  make(chan deadletter.Request, 10),
-		deadLetterCallbacks: make(chan func(int64), 10),
+		deadLetterCallbacks: make(chan func(deadletter.Result), 10),
 	}
 	d.spans.tracer = tracing.NewTracer(0, d.spans.record)
 	d.Host = New(Options{
@@ -85,11 +85,11 @@ func newTestHost(t *testing.T) *testHost {
 		Runtime: actors.Goroutines{},
 		State:   d.executeStateCommand,
 		Tracer:  d.spans.tracer,
-		WriteDeadLetters: func(o deadletter.Request, done func(int64)) {
+		WriteDeadLetters: func(o deadletter.Request, done func(deadletter.Result)) {
 			upto := d.written.Load() // load before the test receives the request and changes it
 			d.deadLetterRequests <- o
 			if upto > 0 {
-				done(upto)
+				done(deadletter.Result{Upto: upto})
 			} else {
 				d.deadLetterCallbacks <- done
 			}
@@ -208,9 +208,8 @@ func (h *testHost) settings() Settings {
 			DeadLetters:     true,
 			DelayedDelivery: true,
 		},
-		Earliest:   h.lookback == 0,
-		Lookback:   h.lookback,
-		DeadLetter: deadletter.Destination{Topic: "dlq"},
+		Earliest: h.lookback == 0,
+		Lookback: h.lookback,
 	}
 }
 
@@ -463,7 +462,7 @@ func TestDeadLetterWriteRequested(t *testing.T) {
 		select {
 		case o := <-d.deadLetterRequests:
 			if want.State, want.Count = sharedelivery.Archiving, 1; len(o.Ranges) != 1 || o.Ranges[0].Batch != want ||
-				!o.IsLeader() || o.To.Topic != "dlq" {
+				!o.IsLeader() {
 				t.Errorf("got request %+v, want %+v", o, want)
 			}
 			if b, err := o.Read(want.First); err != nil || b.Count() != 4 {
@@ -487,7 +486,7 @@ func TestDeadLetterWriteRequested(t *testing.T) {
 	}
 	select {
 	case done := <-d.deadLetterCallbacks:
-		done(2)
+		done(deadletter.Result{Upto: 2})
 	case <-time.After(polltest.HangTimeout):
 		t.Fatal("no dead-letter write in flight")
 	}
@@ -496,10 +495,7 @@ func TestDeadLetterWriteRequested(t *testing.T) {
 		t.Fatal(err)
 	}
 	d.waitFor("dead-letter completion persisted", d.watchStates, func() bool {
-		state := make(chan sharestate.State, 1)
-		d.executeStateCommand(sharestate.Command{Op: sharestate.Describe, Key: d.target.Key},
-			func(s sharestate.State, _ *kerr.Error) { state <- s })
-		return (<-state).Start == 3
+		return d.execute(sharestate.Describe).Start == 3
 	})
 }
 

@@ -42,7 +42,8 @@ func (a *actor) awaitingResponse() bool {
 // longer fetch from the partition can still acknowledge the records that they hold.
 func (a *actor) stopIfUnused(now int64) {
 	writeDelayed := a.isLoaded() && a.nextWriteAt > now
-	if a.awaitingResponse() || a.deadLettersInFlight || writeDelayed {
+	retryPending := a.deadLetterRetry.isWaiting() && !a.replicaRemoved
+	if a.awaitingResponse() || a.deadLettersInFlight || retryPending || writeDelayed {
 		return
 	}
 

@@ -9,7 +9,6 @@ import (
 	"github.com/troupe-mq/troupe/actors/monitoring/tracing"
 	"github.com/troupe-mq/troupe/actors/replica"
 	"github.com/troupe-mq/troupe/actors/replica/logreader"
-	"github.com/troupe-mq/troupe/actors/sharepartition/deadletter"
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/protocol/batch"
 	"github.com/troupe-mq/troupe/protocol/sharedelivery"
@@ -25,7 +24,6 @@ type Settings struct {
 	Earliest      bool
 	Lookback      time.Duration
 	ReadCommitted bool // use read_committed isolation
-	DeadLetter    deadletter.Destination
 }
 
 // FetchRequest acquires records for a member.

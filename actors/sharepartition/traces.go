@@ -309,12 +309,12 @@ func (t *traceTracker) onDeadLetterResult(m *deadLetterResult) {
 
 	spans := &spanBatch{traceTracker: t}
 	failed := ""
-	if m.dropErr != nil {
-		failed = m.dropErr.Error()
+	if m.Dropped != nil {
+		failed = m.Dropped.Error()
 	}
 
 	for _, l := range m.ranges {
-		for _, h := range t.archiving.removeRange(l.First, min(l.Last, m.upto-1)) {
+		for _, h := range t.archiving.removeRange(l.First, min(l.Last, m.Upto-1)) {
 			spans.add("dead letter", h)
 		}
 	}

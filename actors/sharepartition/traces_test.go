@@ -12,6 +12,7 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/monitoring/tracing"
 	"github.com/troupe-mq/troupe/actors/replica"
+	"github.com/troupe-mq/troupe/actors/sharepartition/deadletter"
 	"github.com/troupe-mq/troupe/protocol/batch"
 	"github.com/troupe-mq/troupe/protocol/sharedelivery"
 	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
@@ -113,7 +114,7 @@ func TestTraceCoversDeliveryLifecycle(t *testing.T) {
 		"acquire 1 reject: a has 1 of 3-3", "acquire 1 renew: a has 1 of 4-4")
 
 	<-d.deadLetterRequests
-	(<-d.deadLetterCallbacks)(4)
+	(<-d.deadLetterCallbacks)(deadletter.Result{Upto: 4})
 	d.RemoveMember("g", "a")
 	d.lockMS = 50
 	checkAcquireSpans(d.fetchSpans("b"), "2-2", "4-5")
@@ -148,9 +149,11 @@ func TestTraceCoversDeadLetters(t *testing.T) {
 	tracker.onMemberLeft("a", s)
 	order := []sharedelivery.DeadLetter{{Batch: sharedelivery.Batch{First: 1, Last: 2}}}
 	r.drainSummaries(nil)
-	tracker.onDeadLetterResult(&deadLetterResult{ranges: order, upto: 1})
-	tracker.onDeadLetterResult(&deadLetterResult{ranges: order, upto: 2})
-	tracker.onDeadLetterResult(&deadLetterResult{ranges: order, upto: 3, dropErr: errors.New(" lost")})
+	tracker.onDeadLetterResult(&deadLetterResult{ranges: order, Result: deadletter.Result{Upto: 1}})
+	tracker.onDeadLetterResult(&deadLetterResult{ranges: order, Result: deadletter.Result{Upto: 2}})
+	tracker.onDeadLetterResult(&deadLetterResult{
+		ranges: order, Result: deadletter.Result{Upto: 3, Dropped: errors.New(" lost")},
+	})
 	want := []string{" dead letter: a has 1 of 1-1", " dead letter: a has 1 of 2-2 lost"}
 	if got := r.drainSummaries(nil); !slices.Equal(got, want) || len(tracker.locked)+len(tracker.archiving) > 0 {
 		t.Errorf("got spans %q, want %q; still tracked: %v, %v", got, want, tracker.locked, tracker.archiving)

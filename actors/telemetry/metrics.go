@@ -167,7 +167,7 @@ var groupFamilies = []metricFamily{
 		"Total number of share group dead-letter records from partitions led by this node, by " +
 			"outcome (written, lost). The node's log identifies lost records.", func(r *scrapeData, p *pointSet) {
 			p.addValue(float64(r.DeadLetters.Written), "written")
-			p.addValue(float64(r.DeadLetters.Failed), "lost")
+			p.addValue(float64(r.DeadLetters.Dropped), "lost")
 		}},
 	{"troupe.share.deliveries", counter, "{record}", []string{"redelivery"},
 		"Total number of records delivered to share group members, as first deliveries or redeliveries.",

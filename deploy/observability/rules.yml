@@ -294,5 +294,5 @@ groups:
         expr: sum by (cluster_id, node_id) (increase(troupe_share_dead_letters_total{outcome="lost"}[1h])) > 0
         labels: {severity: warning, node: '{{ $labels.node_id }}'}
         annotations:
-          summary: 'Node {{ $labels.node_id }} could not write records to a dead-letter topic.'
+          summary: 'Node {{ $labels.node_id }} skipped rejected records without a dead letter.'
           runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupedeadletterrecordslost

@@ -308,8 +308,28 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, cluster_id: bad, node_id: '1', node: '1'}
             exp_annotations:
-              summary: Node 1 could not write records to a dead-letter topic.
+              summary: Node 1 skipped rejected records without a dead letter.
               runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupedeadletterrecordslost
+  # Dead-letter writes that keep failing raise a warning. A failover of the dead-letter topic does not.
+  - interval: 1m
+    input_series:
+      - series: >-
+          troupe_cluster_problems{cluster_id="bad", instance="1", kind="dead-letters-failing", severity="warning",
+          quorum="true"}
+        values: 1x7 0x5
+      - series: >-
+          troupe_cluster_problems{cluster_id="ok", instance="1", kind="dead-letters-failing", severity="warning",
+          quorum="true"}
+        values: 0x3 1 1 0x7
+    alert_rule_test:
+      - alertname: TroupeProblemWarning
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: {cluster_id: bad, severity: warning, kind: dead-letters-failing}
+            exp_annotations:
+              summary: 'Cluster status reports dead-letters-failing.'
+              runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#dead-letters-failing
+      - {alertname: TroupeProblemWarning, eval_time: 10m, exp_alerts: []}
   # Failed scrapes do not delay an alert, and the last sample of a stopped node does not fire one.
   - interval: 30s
     input_series:

@@ -30,6 +30,7 @@ func testConfigs(s shell) {
 		expect{line: "config describe broker 1", out: "log.retention.ms 777000 dynamic_default_broker"},
 		expect{line: "config alter broker all --unset log.retention.ms --yes", out: "all altered"},
 		expect{line: "config alter broker 1 --set log.retention.ms=never", err: "1:", code: 1},
+		expect{line: "topic create dlq.x --set errors.deadletterqueue.group.enable=true"},
 		expect{
 			line: "config alter group sharers --set errors.deadletterqueue.topic.name=dlq.x",
 			out:  "sharers altered",

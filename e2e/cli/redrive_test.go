@@ -16,7 +16,8 @@ func testRedrive(s shell) {
 		writeDeadLetter(s, client, group, "tasks", offset, value)
 	}
 	s.checkCommands(
-		expect{line: "topic create tasks dlq.tasks --partitions 1"},
+		expect{line: "topic create tasks --partitions 1"},
+		expect{line: "topic create dlq.tasks --partitions 1 --set errors.deadletterqueue.group.enable=true"},
 		expect{line: "produce tasks a b c"},
 		expect{line: "group redrive workers", err: "has no dead-letter topic", code: 1},
 		expect{line: "config alter group workers --set errors.deadletterqueue.topic.name=dlq.tasks"},

@@ -102,7 +102,7 @@ function orders(c) {
 }
 
 async function letters(c) {
-  c.troupe('', 'topic', 'create', 'dlq.orders', '--partitions', '1')
+  c.troupe('', 'topic', 'create', 'dlq.orders', '--partitions', '1', '--set', 'errors.deadletterqueue.group.enable=true')
   c.troupe('', 'config', 'alter', 'group', 'crew', '--set', 'errors.deadletterqueue.topic.name=dlq.orders', '--set', 'share.auto.offset.reset=earliest')
   await c.awaitMetadata() // A node without the setting would start the group at the log end.
   c.troupe('', 'consume', 'orders', '--share-group', 'crew', '--num', '1')

@@ -224,7 +224,13 @@ func finishesMove(p *topic) func() bool {
 
 func acceptsDeadLetters(p *topic) func() bool {
 	config := settings{"errors.deadletterqueue.topic.name": p.name, "share.auto.offset.reset": "earliest"}
+
+	// Troupe accepts the group's setting only while the topic is enabled.
+	const enable = "errors.deadletterqueue.group.enable"
+	p.require(p.set(enable, "true"))
 	p.require(p.alterConfigs(kmsg.ConfigResourceTypeGroupConfig, p.name, config))
+	p.require(p.set(enable, "false"))
+
 	source := createTopic(p.t, p.cluster, "jobs", []int32{1}, nil)
 	member := newClient(p.t, p.cluster, kgo.ConsumeTopics(source.name), kgo.ShareGroup(p.name))
 	reject := func() {

@@ -5,12 +5,16 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/troupe-mq/troupe/actors/broker/hooks"
+	"github.com/troupe-mq/troupe/actors/monitoring/clusterhealth"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
@@ -156,5 +160,60 @@ func TestDeadLettersSurviveFailover(t *testing.T) {
 		if !rejected[source] {
 			t.Errorf("got a dead-letter record for accepted record %s", source)
 		}
+	}
+}
+
+// While the dead-letter topic is unusable, a rejected record stays in the queue, also through a
+// restart of every node. The group continues, and the cluster reports the problem but is healthy.
+func TestDeadLettersWaitForUsableTopic(t *testing.T) {
+	t.Parallel()
+	c := startShareCluster(t, "errors.deadletterqueue.topic.name", deadLetterTopic,
+		"errors.deadletterqueue.copy.record.enable", "true")
+	c.CreateTopic(deadLetterTopic, 1) // It lacks the topic setting, which automatic creation would add.
+
+	producer := c.Client(kgo.DefaultProduceTopic(workTopic), kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	member := c.Client(kgo.ConsumeTopics(workTopic), kgo.ShareGroup(workGroup), kgo.FetchMaxWait(100*time.Millisecond))
+	process := func(value string, verdict kgo.AckStatus) {
+		t.Helper()
+		if err := producer.ProduceSync(polltest.Context(t), kgo.StringRecord(value)).FirstErr(); err != nil {
+			t.Fatal(err)
+		}
+		polltest.Until(t, "the member receives "+value, func() (received bool) {
+			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+			defer cancel()
+			member.PollFetches(ctx).EachRecord(func(r *kgo.Record) {
+				received = received || string(r.Value) == value
+				r.Ack(verdict)
+			})
+			return member.FlushAcks(polltest.Context(t)) == nil && received
+		})
+	}
+
+	process("rejected", kgo.AckReject)
+	polltest.Eventually(t, "a healthy cluster reports the failure", func(ctx context.Context) error {
+		health := hooks.Node(c.Broker(1)).Health(ctx)
+		reported := slices.ContainsFunc(health.Problems, func(p clusterhealth.Problem) bool {
+			return p.Kind == "dead-letters-failing" && strings.Contains(p.Reason, workGroup) &&
+				strings.Contains(p.Reason, "errors.deadletterqueue.group.enable=true")
+		})
+		if !reported || !health.Healthy {
+			return fmt.Errorf("got problems %+v", health.Problems)
+		}
+		return nil
+	})
+
+	for id := 1; id <= 3; id++ {
+		c.Stop(id)
+		c.Restart(id)
+	}
+	process("accepted", kgo.AckAccept)
+
+	enable := []kadm.AlterConfig{{Name: "errors.deadletterqueue.group.enable", Value: new("true")}}
+	altered, err := c.Admin().AlterTopicConfigs(polltest.Context(t), enable, deadLetterTopic)
+	if err != nil || altered[0].Err != nil {
+		t.Fatal(altered, err)
+	}
+	if got := readDeadLetters(t, c, 1, false); len(got) != 1 || string(got["0-0"].Value) != "rejected" {
+		t.Errorf("got dead letters %v, want only the rejected record", got)
 	}
 }

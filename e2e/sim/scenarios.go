@@ -136,6 +136,7 @@ var Scenarios = []Scenario{
 		workloads: append([]workload{
 			{"jobs", clients.RunJobProducer}, {"sharer-a", clients.RunShareConsumer},
 			{"sharer-b", clients.RunShareConsumer}, {"sharer-c", clients.RunShareConsumer},
+			{"dlq-toggler", clients.RunDeadLetterToggler},
 		}, defaultWorkloads...),
 	},
 	{

@@ -60,6 +60,15 @@ func (p *Partition) OnSaveFailed() {
 	p.changed = true
 }
 
+// ResaveDeadLetters withholds the ready ranges from BeginDeadLetters until another Save is durable.
+func (p *Partition) ResaveDeadLetters() {
+	isReady := func(r *run) bool { return r.State == Archiving && r.deadLetter.stage == stageReady }
+	p.updateRuns(p.start, p.end, isReady, func(r *run) {
+		r.deadLetter.stage = stageDecided
+		p.changed = true
+	})
+}
+
 // BeginDeadLetters returns the ranges that are ready for the dead-letter topic, in order, and marks
 // them in progress. They are returned again only after CompleteDeadLetters or a reload of the
 // state.
@@ -73,7 +82,7 @@ func (p *Partition) BeginDeadLetters() (all []DeadLetter) {
 	return all
 }
 
-// CompleteDeadLetters archives the in-progress ranges below upto, which were written or abandoned.
+// CompleteDeadLetters archives the in-progress ranges below upto, which were written or dropped.
 // The remainder becomes ready for a retry.
 func (p *Partition) CompleteDeadLetters(upto int64) {
 	isWriting := func(r *run) bool { return r.State == Archiving && r.deadLetter.stage == stageWriting }

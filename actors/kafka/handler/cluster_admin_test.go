@@ -44,6 +44,8 @@ type fakeCluster struct {
 	transfers  []metadata.NodeID // targets of leadership transfers
 	authorizer authz.Authorizer  // nil allows all operations
 	audit      *audit.Log
+
+	brokerSettings map[string]string // replace the defaults
 }
 
 func (f *fakeCluster) Audit() *audit.Log { return f.audit }
@@ -135,6 +137,9 @@ func (f *fakeCluster) AwaitBootstrap(ctx context.Context) error {
 }
 
 func (f *fakeCluster) Setting(name string) configdef.Value {
+	if v, ok := configdef.Broker(name).Stored(f.brokerSettings); ok {
+		return v
+	}
 	return configdef.Broker(name).DefaultValue()
 }
 

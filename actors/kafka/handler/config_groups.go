@@ -92,6 +92,9 @@ func (c *Call) alterGroupConfigs(
 	if err := c.authorizeDeadLetterChange(set); err != nil {
 		return err
 	}
+	if err := c.checkDeadLetterTopic(ctx, set[configdef.DeadLetterTopic]); err != nil {
+		return err
+	}
 
 	deadletter.RetainSources(c.Cluster.Image().GroupConfigs[id], set, replace)
 	change := metadata.Command{AlterGroup: &metadata.AlterGroup{Group: id, Set: set, Replace: replace}}
@@ -124,6 +127,20 @@ func (c *Call) authorizeDeadLetterChange(set map[string]*string) *protocol.Error
 	}
 	deadletter.RecordOwner(set, owner)
 	return nil
+}
+
+// checkDeadLetterTopic rejects a dead-letter topic that could not receive records. topic is nil if
+// the change does not set it.
+func (c *Call) checkDeadLetterTopic(ctx context.Context, topic *string) *protocol.Error {
+	if topic == nil || *topic == "" {
+		return nil
+	}
+
+	// The client has usually just created or altered the topic, possibly through another node.
+	if err := syncMetadata(ctx, c.Cluster); err != nil {
+		return err
+	}
+	return deadletter.CheckTopic(c.Cluster.Image(), *topic, c.Cluster.Authorizer(), c.From, c.Cluster.Setting)
 }
 
 // checkGroupConfig validates a group setting against the broker's limits, and replaces *value with

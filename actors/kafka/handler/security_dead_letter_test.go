@@ -12,6 +12,7 @@ import (
 
 func TestDeadLetterSettingRecordsAuthorizedOwner(t *testing.T) {
 	c := newMultiUserCluster(t)
+	c.createTopicWithConfigs(t, "dlq.a", deadLetterTopicConfigs)
 	alice, mallory := userAt("alice", "10.0.0.1"), userAt("mallory", "10.0.0.2")
 	c.denied = func(by authz.Client, o authz.Operation, _ authz.Resource) bool {
 		return by == mallory && o == authz.Write

@@ -29,18 +29,16 @@ var shareCoordinators = coordinatorType{topic: metadata.ShareGroupState, kind: a
 // shareGroupSettings returns the effective delivery settings of a share group.
 func shareGroupSettings(c Cluster, group string) sharepartition.Settings {
 	earliest, ago := groupValue(c, group, "share.auto.offset.reset").ShareStart()
-	deadLetter := deadletter.DestinationOf(c.Image(), group)
 	return sharepartition.Settings{
 		Config: sharedelivery.Config{
 			LockMS:          GroupSetting(c, group, "share.record.lock.duration.ms"),
 			MaxRecords:      GroupSetting(c, group, "share.partition.max.record.locks"),
 			MaxDeliveries:   int16(GroupSetting(c, group, "share.delivery.count.limit")),
-			DeadLetters:     deadLetter.Topic != "",
+			DeadLetters:     deadletter.DestinationOf(c.Image(), group).Topic != "",
 			BackoffMS:       GroupSetting(c, group, "troupe.share.retry.backoff.ms"),
 			MaxBackoffMS:    GroupSetting(c, group, "troupe.share.retry.backoff.max.ms"),
 			DelayedDelivery: groupValue(c, group, "troupe.share.delivery.time.enable").Bool(),
 		},
-		DeadLetter:    deadLetter,
 		Earliest:      earliest,
 		Lookback:      ago,
 		ReadCommitted: groupValue(c, group, "share.isolation.level").Text() == "read_committed",

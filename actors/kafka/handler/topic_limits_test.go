@@ -34,10 +34,6 @@ func (c *limitedCluster) MaxReplicasPerNode() int { return c.maxReplicas }
 
 func (c *limitedCluster) SessionBytes() int64 { return 1 << 20 }
 
-func (c *limitedCluster) Setting(name string) configdef.Value {
-	return configdef.Broker(name).DefaultValue()
-}
-
 func (c *limitedCluster) TopicSetting(_ *metadata.Topic, name string) configdef.Value {
 	return configdef.Topic(name).DefaultValue()
 }

@@ -54,6 +54,8 @@ const (
 	RemoteReadFailing Kind = "remote-read-failing"
 	WorkSuspended     Kind = "work-suspended"
 	SchemaWorkOverdue Kind = "schema-work-overdue"
+
+	DeadLettersFailing Kind = "dead-letters-failing"
 )
 
 // Severity is the urgency of a problem that persists.
@@ -261,6 +263,14 @@ var kinds = []kindInfo{
 		code:   diagnosis.OpenTransaction,
 		cause:  "an open transaction is blocking read_committed consumers",
 		remedy: "troupe explain stuck PARTITION",
+	},
+	{
+		kind: DeadLettersFailing, severity: Warning, label: "with failing dead-letter writes",
+		harmless: true, reported: true,
+		cause: "a share group cannot write dead letters, so it retains the rejected records, and stops at its " +
+			"limit of records in flight",
+		remedy: "resolve the reported error, or set errors.deadletterqueue.topic.name of the group to another " +
+			"topic; the write is repeated within 30 seconds",
 	},
 	{kind: StoreQuarantined, severity: Warning, label: "store quarantined", harmless: true, reported: true},
 	{kind: NotActive, severity: Info, label: "not active", harmless: true, reported: true},

@@ -187,7 +187,7 @@ var shareGroupsBoard = Board{
 				rateBy("", `troupe_share_deliveries_total{redelivery="false"}`).named("first deliveries"),
 				rateBy("", `troupe_share_deliveries_total{redelivery="true"}`).named("redeliveries")),
 			newPanel("Dead-letter records", "cps",
-				"All groups. Lost records could not be written to the dead-letter topic.",
+				"All groups. Lost records were skipped without a dead letter.",
 				rateBy("outcome", `troupe_share_dead_letters_total`)),
 		),
 		newSection("Backlog",

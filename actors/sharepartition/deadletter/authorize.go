@@ -100,9 +100,13 @@ func (d Destination) authorize(a authz.Authorizer, source string) (permissions, 
 
 	return permissions{
 		copyRecords: d.copyOwner != nil && AllowsOwner(a, *d.copyOwner, authz.Read, from),
-		createTopic: AllowsOwner(a, owner, authz.Create, to) ||
-			AllowsOwner(a, owner, authz.Create, authz.ClusterResource),
+		createTopic: mayCreateTopic(a, owner, d.Topic),
 	}, nil
+}
+
+func mayCreateTopic(a authz.Authorizer, owner authz.Client, name string) bool {
+	return AllowsOwner(a, owner, authz.Create, authz.Resource{Kind: authz.Topic, Name: name}) ||
+		AllowsOwner(a, owner, authz.Create, authz.ClusterResource)
 }
 
 // AllowsOwner applies the denials of the owner's recorded groups, but not their grants, because the

@@ -51,7 +51,7 @@ func TestWriterAuthorizesOwners(t *testing.T) {
 			setAs(configs, configdef.DeadLetterTopic, c.topic, c.topicOwner)
 			setAs(configs, copySetting, "true", c.copyOwner)
 			d.image.GroupConfigs = map[string]map[string]string{group: configs}
-			d.write(DestinationOf(d.image, group), rejectedRange(0, 0))
+			result := d.write(rejectedRange(0, 0))
 			written := len(d.appended) > 0
 			copied := written && bytes.Contains(d.appended[0], []byte("job 0"))
 			if written != c.written || copied != c.copied {
@@ -60,8 +60,8 @@ func TestWriterAuthorizesOwners(t *testing.T) {
 			if routes := RoutesOf(d.image); (len(routes) > 0) != c.copied {
 				t.Errorf("got routes %v, want a route only for copied records", routes)
 			}
-			if !written && (!errors.Is(d.dropErr, kerr.TopicAuthorizationFailed) || len(d.image.Topics) != 2) {
-				t.Errorf("got %v and %d topics, want a denial and no new topic", d.dropErr, len(d.image.Topics))
+			if !written && (!errors.Is(result.Err, kerr.TopicAuthorizationFailed) || len(d.image.Topics) != 2) {
+				t.Errorf("got %v and %d topics, want a denial and no new topic", result.Err, len(d.image.Topics))
 			}
 		})
 	}

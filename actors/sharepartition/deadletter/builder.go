@@ -128,21 +128,23 @@ func maxEncodedSize(r batch.Record) int {
 	return n
 }
 
-// fill adds records for ranges until the batch is full and returns the exclusive end offset. It
-// adds nothing if the first record exceeds maxHops. With a nil read, records contain only headers.
-func (b *batchBuilder) fill(ranges []sharedelivery.DeadLetter, read ReadFunc) (upto int64) {
-	upto = ranges[len(ranges)-1].Last + 1
+// fill adds records for r until the batch is full and returns the exclusive end offset. It adds
+// nothing if the first record exceeds maxHops.
+func (b *batchBuilder) fill(r Request) (upto int64, err error) {
+	upto = r.Ranges[len(r.Ranges)-1].Last + 1
 	var original map[int64]batch.Record
-	if read != nil {
-		original, upto = readOriginals(ranges, read, b.targetBytes, b.maxBytes)
+	if b.copyRecords || b.countHops {
+		if original, upto, err = readOriginals(r, b.targetBytes, b.maxBytes); err != nil {
+			return 0, err
+		}
 	}
 
-	for _, l := range ranges {
+	for _, l := range r.Ranges {
 		for offset := l.First; offset <= min(l.Last, upto-1); offset++ {
 			if !b.add(l, offset, original[offset]) {
-				return offset
+				return offset, nil
 			}
 		}
 	}
-	return upto
+	return upto, nil
 }

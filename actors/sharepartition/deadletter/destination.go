@@ -26,29 +26,43 @@ type Destination struct {
 	topicOwner, copyOwner *authz.Client // clients that set Topic and Copy; nil if unknown
 }
 
+// CheckTopic returns an error if dead letters could not be written to the named topic on behalf of
+// owner. setting returns a broker setting.
+func CheckTopic(
+	image *metadata.Image, name string, a authz.Authorizer, owner authz.Client, setting func(string) configdef.Value,
+) *protocol.Error {
+	return validateDestination(name, image.Topics[name], mayCreateTopic(a, owner, name), setting)
+}
+
 // validateDestination checks that a topic may receive dead-letter records. t is nil if the topic
 // does not exist. As in Kafka, the name prefix and the topic's setting serve as the opt-in.
-func validateDestination(name string, t *metadata.Topic, setting func(string) configdef.Value) *protocol.Error {
+func validateDestination(
+	name string, t *metadata.Topic, mayCreate bool, setting func(string) configdef.Value,
+) *protocol.Error {
 	prefix := setting(prefixSetting).Text()
 	internal := strings.HasPrefix(name, "__") || (t != nil && t.Internal)
 
 	switch {
-	case name == "":
-		return protocol.Errorf(kerr.InvalidConfig, "the group no longer has a dead-letter topic")
 	case internal:
 		return protocol.Errorf(kerr.InvalidConfig, "topic %q is internal", name)
 	case !strings.HasPrefix(name, prefix):
 		return protocol.Errorf(kerr.InvalidConfig, "dead-letter topic name %q does not begin with %q (%s)",
 			name, prefix, prefixSetting)
 	case t == nil && !setting(createSetting).Bool():
-		return protocol.Errorf(kerr.InvalidConfig, "dead-letter topic %q does not exist and %s is false",
-			name, createSetting)
+		return protocol.Errorf(kerr.InvalidConfig,
+			"dead-letter topic %q does not exist: create it with %s=true, or enable %s",
+			name, topicSetting, createSetting)
+	case t == nil && !mayCreate:
+		return protocol.Errorf(kerr.TopicAuthorizationFailed,
+			"dead-letter topic %q does not exist: create it with %s=true, or set %s as a user with Create on it",
+			name, topicSetting, configdef.DeadLetterTopic)
 	case t != nil && !t.Settings().DeadLetters:
 		return protocol.Errorf(kerr.InvalidConfig, "topic %q is not enabled as a dead-letter topic: set %s=true",
 			name, topicSetting)
 	case t != nil && t.Settings().Policy.Compact:
 		return protocol.Errorf(kerr.InvalidConfig,
-			"dead-letter topic %q is compacted and would retain only the last record per key", name)
+			"dead-letter topic %q is compacted and would retain only the last record per key: set cleanup.policy=delete",
+			name)
 	}
 	return nil
 }

@@ -6,15 +6,15 @@
 //   - A Request identifies a group and the source records of one partition.
 //   - A Destination is a group's dead-letter configuration.
 //   - Routes link source topics to the dead-letter topics that contain copies of their records.
-//   - A Writer executes one request at a time per destination topic and retries transient errors.
+//   - A Writer executes one request at a time per destination topic. The caller retries failures.
 //
 // # Invariants
 //
 //   - A dead-letter record identifies its source by group, topic, partition and offset. Consumers
 //     can use these to detect duplicates, which can occur when the leader changes or the group
 //     becomes empty.
-//   - A failing write is abandoned and logged within a bounded time. The group continues, and the
-//     source record stays in its topic.
+//   - A failure never drops a record. A record is dropped, logged and counted only if its group no
+//     longer has a dead-letter topic, or if it would circulate between dead-letter topics.
 //   - Every write is authorized for the clients that configured the destination (ADR 24).
 //   - Producer-supplied headers with the reserved prefix are never copied.
 package deadletter

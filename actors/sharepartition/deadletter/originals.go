@@ -12,24 +12,27 @@ import (
 // ReadFunc returns the first batch that ends at or after offset, or nil.
 type ReadFunc func(offset int64) (batch.Batch, error)
 
-// readOriginals reads the source records in ranges, up to targetBytes or one record, and returns
-// the exclusive end offset covered. It omits unreadable records and records larger than maxBytes.
-func readOriginals(
-	ranges []sharedelivery.DeadLetter, read ReadFunc, targetBytes, maxBytes int,
-) (found map[int64]batch.Record, upto int64) {
+// readOriginals reads the request's source records, up to targetBytes or one record, and returns
+// the exclusive end offset covered. It omits records that are deleted, undecodable or larger than
+// maxBytes, because no retry could copy them.
+func readOriginals(request Request, targetBytes, maxBytes int) (found map[int64]batch.Record, upto int64, err error) {
 	found = make(map[int64]batch.Record)
+	ranges := request.Ranges
 	end := ranges[len(ranges)-1].Last + 1
 
 	remaining := targetBytes
-	for next := ranges[0].First; next < end; {
-		b, err := read(next)
-		if err != nil || b == nil {
+	for next := nextOffsetInRanges(ranges, request.LogStart); next < end; {
+		b, err := request.Read(next)
+		if err != nil {
+			return nil, 0, err
+		}
+		if b == nil {
 			break
 		}
 
 		fullAt := int64(-1)
 		// A record that reaches this header limit already exceeds maxBytes. The error is ignored
-		// because unreadable records are omitted.
+		// because undecodable records are omitted.
 		_ = b.EachWithMaxHeaders(maxBytes/maxHeaderOverhead+1, func(r batch.Record) bool {
 			size := maxEncodedSize(r)
 			wanted := r.Offset >= next && nextOffsetInRanges(ranges, r.Offset) == r.Offset
@@ -44,12 +47,12 @@ func readOriginals(
 			return r.Offset < end
 		})
 		if fullAt >= 0 {
-			return found, fullAt
+			return found, fullAt, nil
 		}
 
 		next = nextOffsetInRanges(ranges, max(b.NextOffset(), next+1))
 	}
-	return found, end
+	return found, end, nil
 }
 
 // nextOffsetInRanges returns the first offset in ranges at or after offset, or the exclusive end of

@@ -81,20 +81,20 @@ func RetainSources(before map[string]string, set map[string]*string, replace boo
 	}
 }
 
-// recordSource adds the route of t, unless it exists. A failure must not lose dead-letter records,
+// recordSource adds the route of t, unless it exists. A failure must not delay dead-letter records,
 // so it is only logged, and the next batch tries again.
 func (w *Writer) recordSource(ctx context.Context, t *task, source string) {
 	image := w.options.Image()
 	configs := image.GroupConfigs[t.Group]
-	stillConfigured := configs[configdef.DeadLetterTopic] == t.To.Topic
-	recorded := configs[sourcePrefix+source] == t.To.Topic
-	if !t.To.hasOwners() || !stillConfigured || recorded {
+	stillConfigured := configs[configdef.DeadLetterTopic] == t.to.Topic
+	recorded := configs[sourcePrefix+source] == t.to.Topic
+	if !t.to.hasOwners() || !stillConfigured || recorded {
 		return
 	}
 
 	set, err := evictSources(image, configs)
 	if err == nil {
-		set[sourcePrefix+source] = new(t.To.Topic)
+		set[sourcePrefix+source] = new(t.to.Topic)
 		ctx, cancel := w.options.Runtime.Timeout(ctx, recordSourceTimeout)
 		defer cancel()
 		err = metadata.CommandError(w.options.Submit(ctx, metadata.Command{
@@ -105,7 +105,7 @@ func (w *Writer) recordSource(ctx context.Context, t *task, source string) {
 	if err != nil {
 		w.options.Logger.Warn("failed to record the source of a dead-letter topic; its readers need the Describe "+
 			"permission on the source topic to fetch schemas",
-			"group", t.Group, "topic", source, "dead_letter_topic", t.To.Topic, "error", err)
+			"group", t.Group, "topic", source, "dead_letter_topic", t.to.Topic, "error", err)
 	}
 }
 

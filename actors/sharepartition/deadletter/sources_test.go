@@ -37,7 +37,7 @@ func TestWriterRecordsSourceUntilCommitted(t *testing.T) {
 		return submit(ctx, c)
 	}
 	for range 3 {
-		d.write(DestinationOf(d.image, group), rejectedRange(0, 0))
+		d.write(rejectedRange(0, 0))
 	}
 	if routes := RoutesOf(d.image); calls != 2 || len(d.appended) != 3 || len(routes) != 1 || routes[source] == nil {
 		t.Errorf("got %d commands, %d batches and routes %v, want 2, 3 and one route", calls, len(d.appended), routes)

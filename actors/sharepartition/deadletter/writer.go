@@ -14,7 +14,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/troupe-mq/troupe/actors"
-	"github.com/troupe-mq/troupe/actors/replica/logreader"
 	"github.com/troupe-mq/troupe/actors/security/authz"
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/protocol/batch"
@@ -32,6 +31,8 @@ type Options struct {
 	Do      func(f func()) bool // runs f on a node goroutine; returns false after shutdown
 	Image   func() *metadata.Image
 	Setting func(name string) configdef.Value // returns a broker setting
+	// SyncMetadata blocks until Image includes all committed changes.
+	SyncMetadata func() error
 	// Authorizer returns the current authorizer.
 	Authorizer func() authz.Authorizer
 	// Create creates a topic with the default partition count and replication factor. The topic may
@@ -49,31 +50,41 @@ type Request struct {
 	// IsLeader reports whether this node still leads the source partition. If not, the next leader
 	// writes the remaining records.
 	IsLeader func() bool
-	Read     ReadFunc // reads the source partition
-	To       Destination
+	Read     ReadFunc                   // reads the source partition
+	LogStart int64                      // the source records below this offset are deleted
 	Ranges   []sharedelivery.DeadLetter // sorted and non-empty
-	// OnDropped, if set, is called before done with the reason that records were dropped.
-	OnDropped func(error)
+}
+
+// Result is the outcome of a Request.
+type Result struct {
+	// Upto is the offset below which all records were written or dropped. The caller must retain the
+	// other records and submit them again.
+	Upto int64
+	// Dropped is the reason that the records below Upto have no dead letter, or nil.
+	Dropped error
+	// Err is the reason that the attempt failed, or nil. The caller should delay the next attempt.
+	Err error
 }
 
 // Stats counts written and dropped dead-letter records.
-type Stats struct{ Written, Failed int64 }
+type Stats struct{ Written, Dropped int64 }
 
 // Writer writes dead-letter records. It is safe for concurrent use.
 type Writer struct {
-	options         Options
-	written, failed atomic.Int64
+	options          Options
+	written, dropped atomic.Int64
 
 	mu      sync.Mutex
 	waiting []*task
 	busy    map[string]bool // destination topics with a write in flight
 }
 
-// task is a Request and its retry state.
+// task is a submitted Request.
 type task struct {
 	Request
-	attempts int
-	done     func(upto int64)
+	queue string      // the group's dead-letter topic at submission; the key in Writer.busy
+	to    Destination // as of the start of the attempt
+	done  func(Result)
 }
 
 const (
@@ -83,25 +94,20 @@ const (
 	// targetBatchBytes limits a batch with several records, because it may be forwarded on the
 	// control connection that carries heartbeats.
 	targetBatchBytes = 256 << 10
-	// maxAttempts with exponential backoff spans about 90 seconds, enough for a leader failover.
-	// Kafka uses five attempts.
-	maxAttempts            = 8
-	minBackoff, maxBackoff = time.Second, 30 * time.Second
-	attemptTimeout         = 10 * time.Second
+	attemptTimeout   = 10 * time.Second
 )
 
 // New returns an idle Writer.
 func New(o Options) *Writer { return &Writer{options: o, busy: make(map[string]bool)} }
 
 // Stats returns the totals since the Writer was created.
-func (w *Writer) Stats() Stats { return Stats{Written: w.written.Load(), Failed: w.failed.Load()} }
+func (w *Writer) Stats() Stats { return Stats{Written: w.written.Load(), Dropped: w.dropped.Load()} }
 
-// Write asynchronously writes as much of o as fits in one batch. Unless the node stops first, it
-// calls done once, on any goroutine, with the offset below which all records were written or
-// dropped.
-func (w *Writer) Write(o Request, done func(upto int64)) { w.enqueue(&task{Request: o, done: done}) }
+// Write makes one asynchronous attempt to write as much of r as fits in one batch to the group's
+// dead-letter topic. Unless the node stops first, it calls done once, on any goroutine.
+func (w *Writer) Write(r Request, done func(Result)) {
+	t := &task{Request: r, queue: DestinationOf(w.options.Image(), r.Group).Topic, done: done}
 
-func (w *Writer) enqueue(t *task) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.waiting = append(w.waiting, t)
@@ -112,73 +118,54 @@ func (w *Writer) enqueue(t *task) {
 // does not block the rest. The caller must hold w.mu.
 func (w *Writer) startTasksLocked() {
 	w.waiting = slices.DeleteFunc(w.waiting, func(t *task) bool {
-		if len(w.busy) == maxConcurrentWrites || w.busy[t.To.Topic] {
+		if len(w.busy) == maxConcurrentWrites || w.busy[t.queue] {
 			return false
 		}
 
 		started := w.options.Do(func() { w.runTask(t) })
 		if started {
-			w.busy[t.To.Topic] = true
+			w.busy[t.queue] = true
 		}
 		return started
 	})
 }
 
-// runTask performs one attempt and then starts any waiting tasks.
+// runTask completes t and then starts any waiting tasks.
 func (w *Writer) runTask(t *task) {
-	w.attemptTask(t)
+	result := w.attempt(t)
+	if w.options.Context.Err() == nil {
+		t.done(result)
+	}
 
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	delete(w.busy, t.To.Topic)
+	delete(w.busy, t.queue)
 	w.startTasksLocked()
 }
 
-// attemptTask tries the write once, then completes t, schedules a retry or drops the records.
-func (w *Writer) attemptTask(t *task) {
+// attempt tries the write once.
+func (w *Writer) attempt(t *task) Result {
+	first := t.Ranges[0].First
 	if !t.IsLeader() {
-		// The first offset reports that nothing was written, which leaves the records to the next
-		// leader.
-		t.done(t.Ranges[0].First)
-		return
+		return Result{Upto: first} // The next leader writes the records.
 	}
 
-	upto, err := w.writeBatch(t)
-	t.attempts++
-	switch {
-	case w.options.Context.Err() != nil:
-		// The node is stopping, so the task is abandoned without a result.
-	case err == nil:
-		w.written.Add(countBelow(t.Ranges, upto))
-		t.done(upto)
-	case isRetriable(err) && t.attempts < maxAttempts:
-		backoff := min(minBackoff<<(t.attempts-1), maxBackoff)
-		w.options.Runtime.After(backoff, func() { w.enqueue(t) })
-	default:
-		// Giving up lets the group advance. Otherwise, an unavailable dead-letter topic would block
-		// it indefinitely.
-		w.dropRecords(t, upto, err)
-	}
-}
-
-// dropRecords logs and counts the abandoned records below upto, or all records if upto is 0, and
-// completes t.
-func (w *Writer) dropRecords(t *task, upto int64, err error) {
-	if upto == 0 {
-		upto = t.Ranges[len(t.Ranges)-1].Last + 1
+	result, err := w.writeBatch(t)
+	if err != nil {
+		return Result{Upto: first, Err: err}
 	}
 
-	n := countBelow(t.Ranges, upto)
-	w.failed.Add(n)
-	w.options.Logger.Error(
-		"failed to write dead-letter records; the group skips them and they remain in the source topic",
-		"group", t.Group, "topic", w.sourceTopicName(t), "partition", t.Partition, "first", t.Ranges[0].First,
-		"last", upto-1, "records", n, "dead_letter_topic", t.To.Topic, "error", err)
-
-	if t.OnDropped != nil {
-		t.OnDropped(err)
+	n := countBelow(t.Ranges, result.Upto)
+	if result.Dropped == nil {
+		w.written.Add(n)
+		return result
 	}
-	t.done(upto)
+
+	w.dropped.Add(n)
+	w.options.Logger.Error("skipping records without a dead letter; they remain in the source topic",
+		"group", t.Group, "topic", w.sourceTopicName(t), "partition", t.Partition, "first", first,
+		"last", result.Upto-1, "records", n, "dead_letter_topic", t.to.Topic, "error", result.Dropped)
+	return result
 }
 
 // countBelow returns the number of offsets in ranges below upto.
@@ -189,13 +176,6 @@ func countBelow(ranges []sharedelivery.DeadLetter, upto int64) (n int64) {
 	return n
 }
 
-// isRetriable reports whether a retry may succeed. A non-Kafka error means that a node was
-// unreachable.
-func isRetriable(err error) bool {
-	var kafkaErr *protocol.Error
-	return !errors.As(err, &kafkaErr) || kerr.IsRetriable(kafkaErr.Kafka)
-}
-
 // sourceTopicName returns the source topic's name, or its hexadecimal ID if unknown.
 func (w *Writer) sourceTopicName(t *task) string {
 	if sourceTopic := w.options.Image().ByID[t.Topic]; sourceTopic != nil {
@@ -204,26 +184,54 @@ func (w *Writer) sourceTopicName(t *task) string {
 	return fmt.Sprintf("%x", t.Topic)
 }
 
-// writeBatch writes one batch and returns the exclusive end offset. On error, upto bounds the
-// affected records, and 0 means all.
-func (w *Writer) writeBatch(t *task) (upto int64, err error) {
-	ctx, cancel := w.options.Runtime.Timeout(w.options.Context, attemptTimeout)
-	defer cancel()
+// The only reasons to drop a record. Either the operator wants no dead letters, or the record is
+// already in a dead-letter topic.
+var (
+	errNotConfigured = errors.New("the group no longer has a dead-letter topic")
+	errSameTopic     = errors.New(
+		"the dead-letter topic is the source topic, which would redeliver records indefinitely")
+	errTooManyHops = fmt.Errorf(
+		"record was already forwarded between dead-letter topics %d times; the topics probably form a cycle", maxHops)
+)
+
+// currentDestination returns the group's dead-letter configuration. Its absence drops records, so
+// that is confirmed with the metadata quorum: a new leader's image may predate the setting.
+func (w *Writer) currentDestination(group string) (Destination, error) {
+	if to := DestinationOf(w.options.Image(), group); to.Topic != "" {
+		return to, nil
+	}
+	if err := w.options.SyncMetadata(); err != nil {
+		return Destination{}, err
+	}
+	return DestinationOf(w.options.Image(), group), nil
+}
+
+// writeBatch writes one batch, or drops the leading records. After an error, all records are still
+// pending.
+func (w *Writer) writeBatch(t *task) (_ Result, err error) {
+	if t.to, err = w.currentDestination(t.Group); err != nil {
+		return Result{}, err
+	}
+
+	end := t.Ranges[len(t.Ranges)-1].Last + 1
+	if t.to.Topic == "" {
+		return Result{Upto: end, Dropped: errNotConfigured}, nil
+	}
 
 	source := w.sourceTopicName(t)
-	allowed, err := t.To.authorize(w.options.Authorizer(), source)
+	allowed, err := t.to.authorize(w.options.Authorizer(), source)
 	if err != nil {
-		return 0, err
-	}
-	if t.To.Copy && !allowed.copyRecords {
-		w.options.Logger.Warn("omitting record contents from dead-letter records: copying is not authorized; "+
-			"set the group's dead-letter settings again as a user with Read on the source topic",
-			"group", t.Group, "topic", source, "dead_letter_topic", t.To.Topic)
+		return Result{}, err
 	}
 
-	to, err := w.ensureTopic(ctx, t.To.Topic, allowed.createTopic)
+	ctx, cancel := w.options.Runtime.Timeout(w.options.Context, attemptTimeout)
+	defer cancel()
+	to, err := w.ensureTopic(ctx, t.to.Topic, allowed.createTopic)
 	if err != nil {
-		return 0, err
+		return Result{}, err
+	}
+	if to.Name == source {
+		return Result{Upto: end, Dropped: errSameTopic}, nil
 	}
 
 	maxBytes := to.Settings().MaxMessageBytes
@@ -235,36 +243,17 @@ func (w *Writer) writeBatch(t *task) (upto int64, err error) {
 		now:         w.options.Runtime.Now().UnixMilli(),
 		targetBytes: min(targetBatchBytes, maxBytes),
 		maxBytes:    maxBytes,
-		copyRecords: t.To.Copy && allowed.copyRecords,
+		copyRecords: t.to.Copy && allowed.copyRecords,
 		countHops:   sourceTopic != nil && sourceTopic.Settings().DeadLetters,
 	}
-	if builder.topic == to.Name {
-		return 0, protocol.Errorf(kerr.InvalidConfig,
-			"the dead-letter topic is the source topic, which would redeliver records indefinitely")
-	}
-
-	var readErr error
-	read := func(offset int64) (batch.Batch, error) {
-		b, err := t.Read(offset)
-		readErr = err
-		return b, err
-	}
-	needsOriginals := builder.copyRecords || builder.countHops
-	if t.Read == nil || !needsOriginals {
-		read = nil
-	}
-
-	upto = builder.fill(t.Ranges, read)
-	if errors.Is(readErr, logreader.ErrRemote) && t.attempts+1 < maxAttempts {
-		return 0, readErr // Only the last attempt omits the contents.
+	upto, err := builder.fill(t.Request)
+	if err != nil {
+		return Result{}, fmt.Errorf("read the source records: %w", err)
 	}
 	if len(builder.records) == 0 {
 		// The first record always fits, so only the hop limit can have rejected it. Drop just that
 		// record.
-		return upto + 1,
-			protocol.Errorf(kerr.InvalidConfig,
-				"record was already forwarded between dead-letter topics %d times; the topics probably form a cycle",
-				maxHops)
+		return Result{Upto: upto + 1, Dropped: errTooManyHops}, nil
 	}
 
 	if builder.copyRecords { // After the append, a reader could receive a record before access to its schema.
@@ -273,26 +262,28 @@ func (w *Writer) writeBatch(t *task) (upto int64, err error) {
 
 	partition := t.Partition % int32(len(to.Partitions))
 	if err := w.options.Append(ctx, to.Name, partition, batch.Build(builder.records)); err != nil {
-		return 0, err
+		return Result{}, fmt.Errorf("append to %s-%d: %w", to.Name, partition, err)
 	}
-	return upto, nil
+
+	if t.to.Copy && !allowed.copyRecords {
+		w.options.Logger.Warn("omitting record contents from dead-letter records: copying is not authorized; "+
+			"set the group's dead-letter settings again as a user with Read on the source topic",
+			"group", t.Group, "topic", source, "dead_letter_topic", t.to.Topic)
+	}
+	return Result{Upto: upto}, nil
 }
 
 // ensureTopic validates and returns the dead-letter topic, creating it if necessary.
 func (w *Writer) ensureTopic(ctx context.Context, name string, mayCreate bool) (*metadata.Topic, error) {
 	for created := false; ; created = true {
 		t := w.options.Image().Topics[name]
-		if err := validateDestination(name, t, w.options.Setting); err != nil {
+		if err := validateDestination(name, t, mayCreate, w.options.Setting); err != nil {
 			return nil, err
 		}
 
 		switch {
 		case t != nil:
 			return t, nil
-		case !mayCreate:
-			return nil, protocol.Errorf(kerr.TopicAuthorizationFailed,
-				"dead-letter topic %q does not exist: create it, or set %s as a user with Create on it",
-				name, configdef.DeadLetterTopic)
 		case created:
 			return nil, protocol.Errorf(kerr.UnknownTopicOrPartition,
 				"topic %q was created but is not yet in the local metadata", name)

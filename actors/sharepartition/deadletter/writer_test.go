@@ -7,6 +7,8 @@ import (
 	"log/slog"
 	"runtime"
 	"slices"
+	"strconv"
+	"strings"
 	"testing"
 	"time"
 
@@ -23,14 +25,6 @@ import (
 	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
-// immediateTimers is a runtime whose timers fire immediately.
-type immediateTimers struct{ actors.Goroutines }
-
-func (immediateTimers) After(_ time.Duration, f func()) actors.Timer {
-	f()
-	return time.NewTimer(0)
-}
-
 // writerFixture serves ten source records in two batches, the last record oversized, and captures
 // dead-letter writes.
 type writerFixture struct {
@@ -42,7 +36,8 @@ type writerFixture struct {
 	appended  []batch.Batch
 	partition int32
 	isLeader  bool
-	dropErr   error // error passed to OnDropped
+	logStart  int64
+	readErr   error // returned by all reads
 }
 
 const group, source, target = "g", "jobs", "dlq.jobs"
@@ -60,11 +55,12 @@ func newWriterFixture(t *testing.T) *writerFixture {
 		newTopic(target, 2, map[string]string{topicSetting: "true", "max.message.bytes": "2000"})
 	d := &writerFixture{T: t, isLeader: true, settings: map[string]string{prefixSetting: "dlq."}}
 	d.image = &metadata.Image{
-		Topics: map[string]*metadata.Topic{source: jobs, target: dead},
-		ByID:   map[metadata.TopicID]*metadata.Topic{jobs.ID: jobs, dead.ID: dead},
+		Topics:       map[string]*metadata.Topic{source: jobs, target: dead},
+		ByID:         map[metadata.TopicID]*metadata.Topic{jobs.ID: jobs, dead.ID: dead},
+		GroupConfigs: map[string]map[string]string{},
 	}
 	d.w = New(Options{
-		Runtime: immediateTimers{},
+		Runtime: actors.Goroutines{},
 		Logger:  slog.New(slog.DiscardHandler),
 		Context: context.Background(),
 		Do:      func(f func()) bool { go f(); return true },
@@ -73,7 +69,8 @@ func newWriterFixture(t *testing.T) *writerFixture {
 			return metadata.LocalConfig{Static: configdef.StoredValues(configdef.Broker, d.settings)}.Setting(d.image,
 				name)
 		},
-		Authorizer: func() authz.Authorizer { return authz.AllowAll{} },
+		SyncMetadata: func() error { return nil },
+		Authorizer:   func() authz.Authorizer { return authz.AllowAll{} },
 		Create: func(_ context.Context, name string, configs map[string]string) error {
 			d.image.Topics[name] = newTopic(name, 3, configs)
 			return nil
@@ -109,21 +106,27 @@ func (f *writerFixture) read(offset int64) (batch.Batch, error) {
 	}
 	b := batch.Build(records)
 	b.SetBaseOffset(offset / 5 * 5)
-	return b, nil
+	return b, f.readErr
 }
 
-// write submits a request and returns its completed end offset.
-func (f *writerFixture) write(to Destination, all ...sharedelivery.DeadLetter) int64 {
+// configure sets the dead-letter settings of a group.
+func (f *writerFixture) configure(group, topic string, copyRecords bool) {
+	f.image.GroupConfigs[group] = map[string]string{
+		configdef.DeadLetterTopic: topic, copySetting: strconv.FormatBool(copyRecords),
+	}
+}
+
+// write submits a request and returns its result.
+func (f *writerFixture) write(all ...sharedelivery.DeadLetter) Result {
 	f.Helper()
-	done := make(chan int64, 2)
+	done := make(chan Result, 2)
 	f.w.Write(Request{
-		Key:       sharestate.Key{Group: group, Topic: [16]byte{1}, Partition: 5},
-		IsLeader:  func() bool { return f.isLeader },
-		Read:      f.read,
-		To:        to,
-		Ranges:    all,
-		OnDropped: func(err error) { f.dropErr = err },
-	}, func(upto int64) { done <- upto })
+		Key:      sharestate.Key{Group: group, Topic: [16]byte{1}, Partition: 5},
+		IsLeader: func() bool { return f.isLeader },
+		Read:     f.read,
+		LogStart: f.logStart,
+		Ranges:   all,
+	}, func(r Result) { done <- r })
 	return <-done
 }
 
@@ -153,7 +156,8 @@ func (f *writerFixture) written() (all []string) {
 func TestWriterBuildsRecords(t *testing.T) {
 	d := newWriterFixture(t)
 	all := []sharedelivery.DeadLetter{rejectedRange(1, 1), rejectedRange(3, 6), rejectedRange(9, 9)}
-	if upto := d.write(Destination{Topic: target, Copy: true}, all...); upto != 10 || d.partition != 1 {
+	d.configure(group, target, true)
+	if upto := d.write(all...).Upto; upto != 10 || d.partition != 1 {
 		t.Errorf("got end offset %d in partition %d, want 10 in 1", upto, d.partition)
 	}
 	if got, want :=
@@ -172,7 +176,8 @@ func TestWriterBuildsRecords(t *testing.T) {
 		t.Errorf("unexpected headers %q", first[0].Headers)
 	}
 	d.appended = nil
-	upto := d.write(Destination{Topic: target}, rejectedRange(0, 99))
+	d.configure(group, target, false)
+	upto := d.write(rejectedRange(0, 99)).Upto
 	if got := d.written(); upto >= 99 || int(upto) != len(got) || got[0] != "0 " || len(d.appended[0]) > 2000 {
 		t.Errorf("got end offset %d with %d records in %d bytes, want a partial write of at most 2000 bytes",
 			upto, len(got), len(d.appended[0]))
@@ -182,61 +187,92 @@ func TestWriterBuildsRecords(t *testing.T) {
 	}
 }
 
-// Transient errors have limited retries, and permanent errors drop the records immediately.
-func TestWriterRetriesAndDrops(t *testing.T) {
-	unavailable := protocol.Errorf(kerr.LeaderNotAvailable, "")
-	for what, c := range map[string]struct {
-		change func(*writerFixture)
-		to     string
-		upto   int64
-		want   Stats
-	}{
-		"leader recovers": {func(d *writerFixture) {
-			d.failures = []error{
-				unavailable, errors.New("no response"), unavailable,
-			}
-		}, target, 1, Stats{1, 0}},
-		"leader stays unavailable": {func(d *writerFixture) {
-			d.failures = slices.Repeat([]error{unavailable},
-				maxAttempts)
-		}, target, 1, Stats{0, 1}},
-		"permanent error": {func(d *writerFixture) {
-			d.failures = []error{protocol.Errorf(kerr.InvalidRecord,
-				"")}
-		}, target, 1, Stats{0, 1}},
-		"no topic": {nil, "dlq.other", 1, Stats{0, 1}},
-		"topic auto-created": {func(d *writerFixture) { d.settings[createSetting] = "true" }, "dlq.other", 1,
-			Stats{1, 0}},
-		"wrong prefix": {func(d *writerFixture) { d.settings[prefixSetting] = "dead." }, target, 1,
-			Stats{0, 1}},
-		"topic not enabled": {func(d *writerFixture) {
-			d.settings[prefixSetting] = ""
-			d.image.Topics["t"] = &metadata.Topic{Name: "t"}
-		}, "t", 1, Stats{0, 1}},
-		"destination equals source": {func(d *writerFixture) {
-			d.settings[prefixSetting] = ""
-			d.image.Topics[source].Configs = map[string]string{topicSetting: "true"}
-		}, source, 1, Stats{0, 1}},
-		"compacted topic": {func(d *writerFixture) {
-			d.image.Topics[target].Configs["cleanup.policy"] = "delete,compact"
+// A failure leaves the record pending, whether or not it is transient.
+func TestWriterRetainsRecordsAfterFailure(t *testing.T) {
+	failAppend := func(err error) func(*writerFixture) {
+		return func(d *writerFixture) { d.failures = []error{err} }
+	}
+	for want, change := range map[string]func(*writerFixture){
+		"no leader":      failAppend(protocol.Errorf(kerr.LeaderNotAvailable, "no leader")),
+		"no response":    failAppend(errors.New("no response")),
+		"invalid record": failAppend(protocol.Errorf(kerr.InvalidRecord, "invalid record")),
+		"read failed":    func(d *writerFixture) { d.readErr = errors.New("read failed") },
+		"does not exist": func(d *writerFixture) { delete(d.image.Topics, target) },
+		"does not begin": func(d *writerFixture) { d.settings[prefixSetting] = "dead." },
+		"is not enabled": func(d *writerFixture) { delete(d.image.Topics[target].Configs, topicSetting) },
+		"is compacted":   func(d *writerFixture) { d.image.Topics[target].Configs["cleanup.policy"] = "delete,compact" },
+		"no quorum": func(d *writerFixture) {
+			d.configure(group, "", false)
+			d.w.options.SyncMetadata = func() error { return errors.New("no quorum") }
 		},
-			target, 1, Stats{0, 1}},
-		"no destination":  {nil, "", 1, Stats{0, 1}},
-		"leadership lost": {func(d *writerFixture) { d.isLeader = false }, target, 0, Stats{}},
 	} {
-		t.Run(what, func(t *testing.T) {
+		t.Run(want, func(t *testing.T) {
 			d := newWriterFixture(t)
+			d.configure(group, target, true)
+			change(d)
+
+			got := d.write(rejectedRange(3, 4))
+			if got.Upto != 3 || got.Dropped != nil || !strings.Contains(fmt.Sprint(got.Err), want) {
+				t.Errorf("got %+v, want no progress and an error with %q", got, want)
+			}
+			if stats := d.w.Stats(); stats != (Stats{}) {
+				t.Errorf("got stats %+v, want none", stats)
+			}
+		})
+	}
+}
+
+func TestWriterResolvesDestination(t *testing.T) {
+	for name, c := range map[string]struct {
+		to     string
+		change func(*writerFixture)
+		want   Result
+		stats  Stats
+	}{
+		"created automatically": {
+			to:     "dlq.other",
+			change: func(d *writerFixture) { d.settings[createSetting] = "true" },
+			want:   Result{Upto: 1}, stats: Stats{Written: 1},
+		},
+		"not yet in the local image": {
+			change: func(d *writerFixture) {
+				d.w.options.SyncMetadata = func() error { d.configure(group, target, true); return nil }
+			},
+			want: Result{Upto: 1}, stats: Stats{Written: 1},
+		},
+		"removed": {want: Result{Upto: 1, Dropped: errNotConfigured}, stats: Stats{Dropped: 1}},
+		"source topic": {
+			to: source,
+			change: func(d *writerFixture) {
+				d.settings[prefixSetting] = ""
+				d.image.Topics[source].Configs = map[string]string{topicSetting: "true"}
+			},
+			want: Result{Upto: 1, Dropped: errSameTopic}, stats: Stats{Dropped: 1},
+		},
+		"leadership lost": {to: target, change: func(d *writerFixture) { d.isLeader = false }},
+	} {
+		t.Run(name, func(t *testing.T) {
+			d := newWriterFixture(t)
+			d.configure(group, c.to, true)
 			if c.change != nil {
 				c.change(d)
 			}
-			upto := d.write(Destination{Topic: c.to, Copy: true}, rejectedRange(0, 0))
-			if upto != c.upto || d.w.Stats() != c.want {
-				t.Errorf("unexpected end offset %d or stats %+v", upto, d.w.Stats())
-			}
-			if (d.dropErr != nil) != (c.want.Failed > 0) {
-				t.Errorf("got OnDropped error %v, want an error only for dropped records", d.dropErr)
+			if got := d.write(rejectedRange(0, 0)); got != c.want || d.w.Stats() != c.stats {
+				t.Errorf("got %+v and %+v, want %+v and %+v", got, d.w.Stats(), c.want, c.stats)
 			}
 		})
+	}
+}
+
+// Retention can delete some records while their dead letters are pending.
+func TestWriterCopiesOnlyRetainedRecords(t *testing.T) {
+	d := newWriterFixture(t)
+	d.configure(group, target, true)
+	d.logStart = 2
+
+	d.write(rejectedRange(1, 3))
+	if got, want := d.written(), []string{"1 ", "2 job 2", "3 job 3"}; !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
 	}
 }
 
@@ -256,13 +292,15 @@ func TestWriterIsolatesStalledTopic(t *testing.T) {
 		return nil
 	}
 	done := make(chan string, 100)
+	for _, to := range []string{target, "dlq.other"} {
+		d.configure(to, to, false) // Each group is named after its topic.
+	}
 	submit := func(to string) {
 		d.w.Write(Request{
-			Key:      sharestate.Key{Group: group, Topic: [16]byte{1}},
+			Key:      sharestate.Key{Group: to, Topic: [16]byte{1}},
 			IsLeader: func() bool { return true },
-			To:       Destination{Topic: to},
 			Ranges:   []sharedelivery.DeadLetter{rejectedRange(0, 0)},
-		}, func(int64) { done <- to })
+		}, func(Result) { done <- to })
 	}
 	for range 20 {
 		submit(target)
@@ -295,6 +333,7 @@ func TestWriterEnforcesHopLimit(t *testing.T) {
 		}
 		return batch.Build(records), nil
 	}
+	d.configure(group, target, false)
 	var ends []int64
 	for first := int64(0); first < 5; first = ends[len(ends)-1] {
 		done := make(chan int64, 1)
@@ -302,14 +341,13 @@ func TestWriterEnforcesHopLimit(t *testing.T) {
 			Key:      sharestate.Key{Group: group, Topic: [16]byte{1}},
 			IsLeader: func() bool { return true },
 			Read:     read,
-			To:       Destination{Topic: target},
 			Ranges:   []sharedelivery.DeadLetter{rejectedRange(first, 4)},
 		},
-			func(upto int64) { done <- upto })
+			func(r Result) { done <- r.Upto })
 		ends = append(ends, <-done)
 	}
 	if want := (Stats{3, 2}); !slices.Equal(ends, []int64{2, 3, 4, 5}) || d.w.Stats() != want {
-		t.Errorf("got end offsets %d and stats %+v, want [2 3 4 5] with 3 written and 2 failed", ends, d.w.Stats())
+		t.Errorf("got end offsets %d and stats %+v, want [2 3 4 5] with 3 written and 2 dropped", ends, d.w.Stats())
 	}
 	var hops []string
 	for _, b := range d.appended {
@@ -329,9 +367,14 @@ func TestHeadersAreBounded(t *testing.T) {
 	b := batch.Build([]batch.Record{{Headers: make([]batch.Header, headers)}, {Value: []byte("x")}})
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
-	found, upto := readOriginals([]sharedelivery.DeadLetter{rejectedRange(0, 1)},
-		func(int64) (batch.Batch, error) { return b, nil }, maxBytes, maxBytes)
+	found, upto, err := readOriginals(Request{
+		Ranges: []sharedelivery.DeadLetter{rejectedRange(0, 1)},
+		Read:   func(int64) (batch.Batch, error) { return b, nil },
+	}, maxBytes, maxBytes)
 	runtime.ReadMemStats(&after)
+	if err != nil {
+		t.Fatal(err)
+	}
 	if took := after.TotalAlloc - before.TotalAlloc; took > headers {
 		t.Errorf("allocated %d bytes, want at most 1 MiB", took)
 	}

@@ -18,6 +18,7 @@ const (
 	shareGroup         = "sharers"
 	jobsTopic          = "jobs"
 	deadLetterTopic    = "dlq.jobs"
+	deadLetterSetting  = "errors.deadletterqueue.group.enable"
 	jobsPartitions     = 2
 	maxDeliveryDelay   = 20 * time.Second // measured from the produce time
 	recordLockDuration = 4 * time.Second
@@ -30,7 +31,7 @@ var JobsPlans = []TopicPlan{
 		Name:       deadLetterTopic,
 		Partitions: 1,
 		Dedicated:  true,
-		Configs:    map[string]string{"errors.deadletterqueue.group.enable": "true"},
+		Configs:    map[string]string{deadLetterSetting: "true"},
 	},
 }
 
@@ -77,6 +78,7 @@ type recordKey struct {
 // shareGroupModel is the expected state of the share group.
 type shareGroupModel struct {
 	configured bool // shareGroupConfigs has been applied
+	disrupted  bool // RunDeadLetterToggler may have disabled the dead-letter topic
 	due        map[string]time.Time
 	all        map[recordKey]*shareRecordState
 	unresolved unresolvedFetches
@@ -192,6 +194,17 @@ func (c *Client) configureShareGroup() bool {
 	return resp.(*kmsg.IncrementalAlterConfigsResponse).Resources[0].ErrorCode == 0
 }
 
+// RunDeadLetterToggler disables and enables the dead-letter topic, so that writes to it fail for a
+// while. CheckShareGroup enables it again.
+func RunDeadLetterToggler(c *Client) {
+	for w := c.World; !w.Stopping; c.SleepUpTo(20 * time.Second) {
+		if w.jobs.configured {
+			w.jobs.disrupted = true
+			c.setTopicConfig(c.RandomNode(), deadLetterTopic, deadLetterSetting, strconv.FormatBool(!w.OneIn(3)))
+		}
+	}
+}
+
 // CheckShareGroup consumes the remaining records and verifies that every record was accepted or
 // written to the dead-letter topic.
 func (ld *Load) CheckShareGroup() {
@@ -204,6 +217,9 @@ func (ld *Load) CheckShareGroup() {
 		ld.Spawn("last", func(c *Client) {
 			s := &shareConsumer{Client: c, id: c.name, session: make(map[metadata.NodeID]int32), acceptAll: true}
 			for reason = s.describeUnprocessed(); reason != ""; reason = s.describeUnprocessed() {
+				if ld.jobs.disrupted { // Repeated, because the toggler's last request may still be in flight.
+					c.setTopicConfig(c.RandomNode(), deadLetterTopic, deadLetterSetting, "true")
+				}
 				s.drain()
 				c.SleepUpTo(time.Second)
 			}

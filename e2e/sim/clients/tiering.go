@@ -4,6 +4,8 @@ import (
 	"strconv"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
 // ToggledPlan is the topic of RunTieringToggler. Its objects are verified, but its records are not.
@@ -18,13 +20,16 @@ func RunTieringToggler(c *Client) {
 		if !w.OneIn(4) {
 			continue
 		}
-		c.Request(c.RandomNode(), &kmsg.IncrementalAlterConfigsRequest{
-			Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
-				ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: ToggledPlan.Name,
-				Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{
-					{Name: "remote.storage.enable", Value: new(strconv.FormatBool(w.OneIn(2)))},
-				},
-			}},
-		})
+		c.setTopicConfig(c.RandomNode(), ToggledPlan.Name, "remote.storage.enable", strconv.FormatBool(w.OneIn(2)))
 	}
+}
+
+// setTopicConfig requests a change of one topic setting from a node, and ignores the result.
+func (c *Client) setTopicConfig(node metadata.NodeID, topic, name, value string) {
+	c.Request(node, &kmsg.IncrementalAlterConfigsRequest{
+		Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
+			ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: topic,
+			Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: name, Value: &value}},
+		}},
+	})
 }

@@ -73,6 +73,21 @@ var shareMutants = []Mutant{
 		}},
 	},
 	{
+		Name:        "dead-letter-skipped-on-failure",
+		Description: "a record is archived although the write of its dead letter failed",
+		Scenario:    "shares",
+		MaxSeeds:    10,
+		Patches: []Patch{{
+			File: "actors/sharepartition/deadletter/writer.go",
+			Old:  `return Result{Upto: first, Err: err}`,
+			New: `
+				if mutant.Enabled("dead-letter-skipped-on-failure") {
+					return Result{Upto: first + 1}
+				}
+				return Result{Upto: first, Err: err}`,
+		}},
+	},
+	{
 		Name:        "dead-letter-before-durable",
 		Description: "a dead-letter record is written before the Archiving state is durable",
 		Scenario:    "shares",

@@ -47,16 +47,17 @@ var deadLetterRPC = rpc.Method[appendRequest, appendResponse]{Name: "dead-letter
 
 func (m *Manager) newDeadLetterWriter() *deadletter.Writer {
 	return deadletter.New(deadletter.Options{
-		Runtime:    m.nodeCtx,
-		Logger:     m.nodeCtx.Log,
-		Context:    m.nodeCtx.Context,
-		Do:         m.nodeCtx.StartTask,
-		Image:      m.nodeCtx.Image,
-		Setting:    m.nodeCtx.Setting,
-		Authorizer: m.options.Client.Authorizer,
-		Create:     m.options.Client.CreateTopic,
-		Submit:     m.options.Client.Submit,
-		Append:     m.appendToLeader,
+		Runtime:      m.nodeCtx,
+		Logger:       m.nodeCtx.Log,
+		Context:      m.nodeCtx.Context,
+		Do:           m.nodeCtx.StartTask,
+		Image:        m.nodeCtx.Image,
+		Setting:      m.nodeCtx.Setting,
+		SyncMetadata: m.options.SyncMetadata,
+		Authorizer:   m.options.Client.Authorizer,
+		Create:       m.options.Client.CreateTopic,
+		Submit:       m.options.Client.Submit,
+		Append:       m.appendToLeader,
 	})
 }
 

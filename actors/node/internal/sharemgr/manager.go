@@ -39,7 +39,9 @@ type Options struct {
 	Leaders     LeaderTracker
 	Memory      int64 // budget for share-partition state, in bytes; 0 means unlimited
 	Client      Client
-	Tracer      *tracing.Tracer // nil while tracing is off
+	// SyncMetadata blocks until the local image includes all committed changes.
+	SyncMetadata func() error
+	Tracer       *tracing.Tracer // nil while tracing is off
 }
 
 // Manager hosts the node's share coordinators and its locally led share-partitions. It is safe for

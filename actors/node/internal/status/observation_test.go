@@ -115,6 +115,8 @@ func (noShares) Stats(context.Context) sharepartition.Stats { return sharepartit
 func (noShares) Deliveries() sharepartition.Stats           { return sharepartition.Stats{} }
 func (noShares) DeadLetterStats() deadletter.Stats          { return deadletter.Stats{} }
 
+func (noShares) DeadLetterFailures() []sharepartition.DeadLetterFailure { return nil }
+
 func newTestObserver(r actors.Runtime, tr transport.Transport, b stubDeps) *Observer {
 	nodeCtx := nodectx.New(nodectx.Options{ID: 1, Runtime: r, Log: slog.New(slog.DiscardHandler), Transport: tr})
 	nodeCtx.SetHealth(nodehealth.HealthyView(1, 2, 3))

@@ -114,6 +114,7 @@ type Shares interface {
 	Stats(context.Context) sharepartition.Stats
 	Deliveries() sharepartition.Stats
 	DeadLetterStats() deadletter.Stats
+	DeadLetterFailures() []sharepartition.DeadLetterFailure
 	ExecuteStateCommand(sharestate.Command, sharestate.Callback)
 }
 

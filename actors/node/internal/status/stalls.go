@@ -113,7 +113,7 @@ func (o *Observer) WatchStalls() {
 }
 
 // activeWaits returns the replicas without an established leader, any slow group commit, and
-// failing reads, requests and tiered storage operations.
+// failing reads, requests, dead-letter writes and tiered storage operations.
 func (o *Observer) activeWaits() (found []activeWait) {
 	image := o.nodeCtx.Image()
 	o.Replicas.Each(func(r *replica.Ref) {
@@ -143,7 +143,7 @@ func (o *Observer) activeWaits() (found []activeWait) {
 			kind: clusterhealth.Waiting, phase: clusterhealth.Syncing, detail: "a group commit is waiting for the disk",
 		})
 	}
-	return slices.Concat(found, o.tieringWaits(), o.failureWaits())
+	return slices.Concat(found, o.tieringWaits(), o.failureWaits(), deadLetterWaits(o.Shares.DeadLetterFailures()))
 }
 
 // lacksQuorum reports whether p exists, and no majority of its voters can vote.
