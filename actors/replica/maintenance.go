@@ -90,7 +90,6 @@ func (m *Maintain) stage(p *partitionHandler) {
 	}
 
 	if m.EnforceRetention && m.Expiration > 0 {
-		p.machine.ExpireRejectedBatches(m.Now)
 		producerLimit := p.producers.partitionLimit(&p.producerUsage)
 		expiration := p.machine.ProducerExpiration(m.Now, m.Expiration, producerLimit)
 		if p.machine.ClockDue(m.Now, expiration) {

@@ -115,6 +115,7 @@ func (p *partitionHandler) buildEntries() [][]byte {
 		return nil
 	}
 
+	p.machine.ExpireRejectedBatches(p.now)
 	for _, m := range p.queued {
 		m.stage(p)
 	}
@@ -147,6 +148,7 @@ func (p *partitionHandler) stageRecords(m *AppendRequest) *protocol.Error {
 		AppendTime:          p.appendTime(m),
 		RequireSequenceZero: m.Transaction != nil && !m.Transaction.VerifyOnly,
 		LostSequences:       p.recreated,
+		MayFollowRejection:  m.MayFollowRejection,
 		Rejection:           m.Rejection,
 	}
 	staged, err := p.producers.stageRecords(p.machine, m, options, &p.producerUsage, p.now)
@@ -178,6 +180,9 @@ func (p *partitionHandler) stageRecords(m *AppendRequest) *protocol.Error {
 func (p *partitionHandler) rejectRecords(m *AppendRequest, err *protocol.Error) {
 	if m.Transaction != nil {
 		err = toProduceError(err)
+	}
+	if err.Kafka.Retriable {
+		p.machine.RecordRejection(m.Batches)
 	}
 
 	result := AppendResult{Err: err, BaseOffset: -1, LogAppendTime: -1, LogStart: p.machine.Start()}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/security/authz"
 	"github.com/troupe-mq/troupe/protocol/batch"
+	"github.com/troupe-mq/troupe/raft/partition"
 )
 
 // produceIdempotent appends one record with the given producer ID and sequence number.
@@ -153,18 +154,16 @@ func TestRejectedBatchExpires(t *testing.T) {
 	first.SetProducer(1, 0, 0)
 	n.ref.NotifyRejected(first)
 
-	for _, now := range []int64{1 << 40, 1<<40 + 3_600_000} {
-		if a := n.produceIdempotent(1, 1); a.Err == nil {
-			t.Error("second batch accepted while the first could still be retried")
-		}
-		n.ref.Send(&Maintain{
-			Now:              now,
-			EnforceRetention: true,
-			Expiration:       86_400_000,
-			Done:             func(MaintenanceResult) {},
-		})
+	now := int64(1 << 40)
+	n.actor.handler.(*partitionHandler).now = func() int64 { return now }
+	n.ref.Send(&Maintain{Done: func(MaintenanceResult) {}})
+
+	now += partition.RejectionLifetimeMS
+	if a := n.produceIdempotent(1, 1); a.Err == nil {
+		t.Error("second batch accepted while the first could still be retried")
 	}
 
+	now += 3_600_000
 	if a := n.produceIdempotent(1, 1); a.Err != nil {
 		t.Errorf("second batch failed after an hour: %v", a.Err)
 	}

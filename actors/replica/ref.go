@@ -41,6 +41,8 @@ type AppendRequest struct {
 	// Rejection, if set, fails the request unless it is an idempotent producer's retry of a batch that
 	// is already in the log. Nothing is appended in either case.
 	Rejection *protocol.Error
+	// MayFollowRejection is passed to partition.StageOptions.
+	MayFollowRejection bool
 	// MinISR is the number of voters that must have fsynced the records before the request succeeds. A
 	// majority is always required. If the ISR becomes smaller during the wait, the request fails with
 	// NOT_ENOUGH_REPLICAS_AFTER_APPEND.

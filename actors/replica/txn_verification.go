@@ -19,20 +19,10 @@ type txnVerifier struct {
 	// sendToSelf sends a message to the replica actor.
 	sendToSelf func(any)
 	pending    map[int64]*pendingVerification // by producer ID
-	// rejected holds the first batches that must be retried, by producer ID. An unknown producer
-	// may start at any sequence number, but must not skip a rejected batch.
-	rejected map[int64]rejectedBatch
 	// owners maps the producer ID of each open transaction that this leader has verified to the
 	// hash of its transactional ID. Without it, a client could spoof a producer ID, causing the
 	// real producer's records to be dropped as duplicates.
 	owners map[int64]uint64
-}
-
-// rejectedBatch identifies a rejected batch. It includes the transactional ID, which is subject to
-// authorization, because producer IDs can be spoofed.
-type rejectedBatch struct {
-	transactionalID string
-	sequence        int32
 }
 
 // pendingVerification holds one producer's requests until the coordinator responds.
@@ -49,9 +39,6 @@ type verificationResult struct {
 	verification *pendingVerification
 	err          *protocol.Error
 }
-
-// maxRejectedBatches limits the size of txnVerifier.rejected.
-const maxRejectedBatches = 1 << 12
 
 // ownerSeed is random so that clients cannot construct hash collisions.
 var ownerSeed = maphash.MakeSeed()
@@ -99,14 +86,14 @@ func (p *partitionHandler) deferUntilVerified(m *AppendRequest) bool {
 		return false
 	}
 
-	rejected, wasRejected := p.verifier.rejected[id]
-	mustRetry := wasRejected && m.Transaction.VerifyOnly && m.Transaction.TransactionalID == rejected.transactionalID
+	// Check the order before the verification. Otherwise, the retry of the rejected batch could queue
+	// behind this batch and fail with its error.
+	orderErr := p.machine.CheckRetryOrder(b)
 	switch {
 	case p.verifier.sendRequest == nil:
 		p.rejectRecords(m, errNoTransactions)
-	case mustRetry && b.BaseSequence() > rejected.sequence:
-		p.rejectRecords(m, protocol.Errorf(kerr.OutOfOrderSequenceNumber,
-			"producer %d sent sequence %d, but must first retry sequence %d", id, b.BaseSequence(), rejected.sequence))
+	case orderErr != nil:
+		p.rejectRecords(m, orderErr)
 	default:
 		pending := &pendingVerification{waiting: []*AppendRequest{m}}
 		if p.verifier.pending == nil {
@@ -162,10 +149,7 @@ func (v *verificationResult) stage(p *partitionHandler) {
 		err = p.stageRecords(pending.waiting[0])
 	}
 
-	if err != nil {
-		p.verifier.recordRejected(v.producer, pending.waiting[0])
-	} else {
-		delete(p.verifier.rejected, v.producer)
+	if err == nil {
 		p.verifier.recordOwner(v.producer, pending.waiting[0].Transaction.TransactionalID)
 	}
 
@@ -192,21 +176,10 @@ func (v *verificationResult) reject(*protocol.Error) {}
 // OnUndelivered implements actors.Request: waiters already failed when the replica stopped.
 func (v *verificationResult) OnUndelivered() {}
 
-// recordRejected records that the producer must retry the first batch of its transaction.
-func (v *txnVerifier) recordRejected(id int64, m *AppendRequest) {
-	if len(v.rejected) >= maxRejectedBatches || v.rejected == nil {
-		v.rejected = make(map[int64]rejectedBatch)
-	}
-
-	b, _, _ := batch.Next(m.Batches)
-	v.rejected[id] = rejectedBatch{transactionalID: m.Transaction.TransactionalID, sequence: b.BaseSequence()}
-}
-
 // onMarker clears the producer's cached state and flags a pending verification if the marker may
 // have ended its transaction. In transaction version 2, such a marker has a higher epoch than the
 // batch. A batch with the marker's epoch belongs to the next transaction.
 func (v *txnVerifier) onMarker(m batch.Marker, version int8) {
-	delete(v.rejected, m.ProducerID)
 	delete(v.owners, m.ProducerID)
 
 	if pending := v.pending[m.ProducerID]; pending != nil &&
@@ -224,7 +197,6 @@ func (v *txnVerifier) failAll(cause *protocol.Error) {
 	}
 
 	v.pending = nil
-	v.rejected = nil
 	v.owners = nil
 }
 

@@ -438,3 +438,31 @@ func TestMarkerWithOldProducerEpochRejected(t *testing.T) {
 	checkEqual(t, "error of a duplicate marker", n.endTxn(1, 1, true), nil)
 	checkKafkaError(t, "marker with an old epoch", n.endTxn(1, 0, true), kerr.InvalidProducerEpoch)
 }
+
+// No number of failed verifications lets a batch overtake its producer's rejected first batch.
+func TestVerificationFailuresOfManyProducersPreserveOrder(t *testing.T) {
+	const producers = 5000
+	n := newTxnFixture(t)
+	n.seedLog()
+	send := func(producer int64, sequence int32, result *kerr.Error) (accepted bool) {
+		n.responses = nil
+		n.sendBatch(producer, sequence, true)
+		if len(n.pending) > 0 {
+			n.respondAsCoordinator(result)
+		}
+		return strings.Contains(n.responses[0], " at ")
+	}
+
+	for producer := range int64(producers) {
+		send(producer, 0, kerr.CoordinatorLoadInProgress)
+	}
+
+	for _, producer := range []int64{0, producers / 2, producers - 1} {
+		if send(producer, 1, nil) {
+			t.Fatalf("producer %d: sequence 1 was accepted before the retry of sequence 0", producer)
+		}
+		if !send(producer, 0, nil) || !send(producer, 1, nil) {
+			t.Errorf("producer %d: a retry failed: %s", producer, n.responses)
+		}
+	}
+}

@@ -164,7 +164,7 @@ func (p *Partition) applyImport(e tailEntry) {
 	}
 
 	if p.imports.ReadOnly() {
-		p.rejected = nil // A leader change records the sequence numbers of staged foreign batches.
+		p.rejected = rejectionTable{} // A leader change records the sequence numbers of staged foreign batches.
 	}
 
 	if e.next > p.next { // The skipped offsets can contain the markers of the open transactions.

@@ -24,9 +24,7 @@ type Partition struct {
 	tail     []tailEntry               // unapplied entries, contiguous after the applied index
 	staged   *stagedState              // nil unless leading
 	expired  map[int64]expiredProducer // producers expired since the last restore
-	rejected []RejectedBatch           // one per producer, oldest first
-
-	rejectedEvictions int // see evictRejected
+	rejected rejectionTable
 }
 
 // Limits bound a partition's entries. Zero fields take the default.
@@ -293,7 +291,7 @@ func (p *Partition) applyProducerBatch(id int64, b batch.Batch) {
 	} else {
 		p.producers[id] = after
 		delete(p.expired, id)
-		p.clearRejected(id)
+		p.rejected.remove(id)
 	}
 
 	if b.Transactional() {

@@ -11,19 +11,21 @@ import (
 	"github.com/troupe-mq/troupe/protocol/batch"
 )
 
-// RejectedBatch identifies an unknown producer's first batch that failed with a retriable error. An
-// unknown producer may normally start at any sequence, so a later pipelined batch could be accepted
-// before the retry, which would then be rejected permanently. Tracking the rejection prevents this.
+// An unknown producer may start at any sequence. If its first batch fails with a retriable error,
+// its next pipelined batch could therefore be accepted before the retry. librdkafka takes that
+// success as proof that the first batch is stored too, and never sends it again.
+//
+// A replica prevents this by tracking each such producer's lowest rejected sequence, and rejecting
+// the higher ones. If a rejection may be missing from that table, the producer must confirm where
+// its sequence starts instead: the batch fails once, and is accepted when it is sent again. Clients
+// retry their oldest batch first, so an older batch would have arrived in between.
+
+// RejectedBatch identifies an unknown producer's first batch that failed with a retriable error.
 type RejectedBatch struct {
 	id    int64
 	epoch int16
 	first int32 // sequence number
-	since int64 // Unix ms; 0 until set by ExpireRejectedBatches
 }
-
-// maxRejectedBatches bounds the tracked rejections, because clients choose arbitrary producer IDs.
-// See evictRejected.
-const maxRejectedBatches = 128
 
 // NewRejectedBatch describes the first batch of a request. ok is false if it has no producer ID or
 // sequence.
@@ -45,73 +47,22 @@ func (p *Partition) RecordRejection(batches []byte) {
 
 // ExpectRetry records a rejected batch so that later sequences cannot precede its retry.
 func (p *Partition) ExpectRetry(t RejectedBatch) {
-	if p.producer(t.id) != nil {
+	if p.producer(t.id).hasSequences() {
 		return // normal sequence validation applies
 	}
 	if expired, ok := p.expired[t.id]; ok && expired.epoch == t.epoch && expired.containsSequence(t.first) {
 		return // a duplicate is never staged, so the record would not be cleared
 	}
 
-	if at := p.findRejected(t.id); at >= 0 {
-		// Retain the lowest rejected sequence, because the producer's retries begin there.
-		if before := p.rejected[at]; before.epoch == t.epoch && before.first < t.first {
-			return
-		}
-		p.rejected = slices.Delete(p.rejected, at, at+1)
-	}
-
-	if len(p.rejected) >= maxRejectedBatches {
-		p.evictRejected()
-	}
-	p.rejected = append(p.rejected, t)
+	p.rejected.add(t)
 }
 
-// evictRejected removes one rejection, normally the oldest.
-//
-// An empty log accepts no continued sequence until some producer's retry finds its rejection. Among
-// thousands of producers, the oldest would always be evicted before that. The newest is therefore
-// evicted instead, with rare exceptions that flush out the producers that never retry.
-func (p *Partition) evictRejected() {
-	p.rejectedEvictions++
-
-	at := 0
-	leadsEmptyLog := p.staged != nil && p.staged.next == 0
-	if leadsEmptyLog && p.rejectedEvictions%maxRejectedBatches != 0 {
-		at = len(p.rejected) - 1
-	}
-	p.rejected = slices.Delete(p.rejected, at, at+1)
-}
-
-func (p *Partition) findRejected(id int64) int {
-	return slices.IndexFunc(p.rejected, func(t RejectedBatch) bool { return t.id == id })
-}
-
-// isExpectedRetry reports whether b repeats the lowest rejected sequence of its producer.
-func (p *Partition) isExpectedRetry(b batch.Batch) bool {
-	at := p.findRejected(b.ProducerID())
-	return at >= 0 && p.rejected[at].epoch == b.ProducerEpoch() && p.rejected[at].first == b.BaseSequence()
-}
-
-// clearRejected removes a producer's rejection after any leader accepts one of its batches.
-func (p *Partition) clearRejected(id int64) {
-	if at := p.findRejected(id); at >= 0 {
-		p.rejected = slices.Delete(p.rejected, at, at+1)
-	}
-}
-
-// ExpireRejectedBatches discards rejections older than the client retry period. The producer has
-// abandoned the batch or another leader has acknowledged it, and its later batches would otherwise
-// fail indefinitely. Call it periodically on the leader. now may be local time, because this state
-// is not replicated.
-func (p *Partition) ExpireRejectedBatches(now int64) {
-	p.rejected = slices.DeleteFunc(p.rejected, func(t RejectedBatch) bool {
-		return t.since > 0 && now-t.since > minProducerExpirationMS
-	})
-
-	for at := range p.rejected {
-		if t := &p.rejected[at]; t.since == 0 {
-			t.since = now
-		}
+// ExpireRejectedBatches discards the rejections whose retry is overdue. The leader calls it before
+// it stages requests, which include its periodic maintenance. now returns Unix ms, and may be local
+// time, because this state is not replicated.
+func (p *Partition) ExpireRejectedBatches(now func() int64) {
+	if len(p.rejected.entries) > 0 || p.rejected.incomplete {
+		p.rejected.expire(now())
 	}
 }
 
@@ -128,19 +79,47 @@ func (p *Partition) rejectUnstaged(discarded map[int64]stagedProducer) {
 	}
 }
 
-// checkRetryOrder returns an error if an unknown producer's batch skips a rejected batch that
-// awaits retry.
-func (p *Partition) checkRetryOrder(b batch.Batch) *protocol.Error {
-	at := p.findRejected(b.ProducerID())
-	if at < 0 {
-		return nil
-	}
-
-	rejected := p.rejected[at]
-	if rejected.epoch != b.ProducerEpoch() || b.BaseSequence() <= rejected.first {
+// CheckRetryOrder returns an error if b skips a rejected batch that awaits retry. Stage includes
+// this check.
+func (p *Partition) CheckRetryOrder(b batch.Batch) *protocol.Error {
+	first, ok := p.rejected.lowestSequence(b.ProducerID(), b.ProducerEpoch())
+	if !ok || b.BaseSequence() <= first || p.producer(b.ProducerID()).hasSequences() {
 		return nil
 	}
 	return protocol.Errorf(kerr.OutOfOrderSequenceNumber,
-		"producer %d sent sequence %d before retrying rejected sequence %d",
-		b.ProducerID(), b.BaseSequence(), rejected.first)
+		"producer %d sent sequence %d before retrying rejected sequence %d", b.ProducerID(), b.BaseSequence(), first)
 }
+
+// checkFirstBatch returns an error if b, the first batch of a producer without sequences, may have
+// overtaken an earlier batch.
+func (p *Partition) checkFirstBatch(b batch.Batch, o StageOptions) *protocol.Error {
+	if err := p.CheckRetryOrder(b); err != nil {
+		return err
+	}
+	if p.rejected.incomplete || o.MayFollowRejection {
+		return p.confirmFirstSequence(b)
+	}
+	return nil
+}
+
+// confirmFirstSequence rejects b unless it has sequence 0 or repeats its producer's lowest rejected
+// sequence.
+func (p *Partition) confirmFirstSequence(b batch.Batch) *protocol.Error {
+	first, ok := p.rejected.lowestSequence(b.ProducerID(), b.ProducerEpoch())
+	isRetry := ok && first == b.BaseSequence()
+	if b.BaseSequence() <= 0 || isRetry {
+		return nil
+	}
+
+	p.RecordRejection(b)
+	return errUnconfirmedSequence
+}
+
+// errUnconfirmedSequence makes a producer resend its unacknowledged batches with the same sequences.
+//
+// OUT_OF_ORDER_SEQUENCE_NUMBER is fatal to librdkafka, as is UNKNOWN_PRODUCER_ID for a batch that it
+// has already retried. Sarama and KafkaJS fail the batch after either. Other retriable errors make
+// franz-go wait for its next metadata refresh.
+var errUnconfirmedSequence = protocol.Errorf(kerr.RequestTimedOut,
+	"the partition does not know the producer, which did not start at sequence 0: "+
+		"retry, starting with the oldest unacknowledged batch")

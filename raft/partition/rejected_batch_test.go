@@ -4,6 +4,9 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/troupe-mq/troupe/protocol"
+	"github.com/troupe-mq/troupe/protocol/batch"
 )
 
 // After a new producer's first batch is rejected, its second batch must not be accepted before the
@@ -50,34 +53,18 @@ func TestRejectedBatchBlocksLaterSequences(t *testing.T) {
 		if next := s.stage(second); next.BaseOffset != at.EndOffset {
 			t.Errorf("%s: offset of the second batch = %d, want %d", name, next.BaseOffset, at.EndOffset)
 		}
-		if len(s.p.rejected) > 0 {
+		if len(s.p.rejected.entries) > 0 {
 			t.Errorf("%s: rejections were not cleared: %v", name, s.p.rejected)
 		}
 	}
 }
 
-// A producer may restart with a new epoch or at sequence 0. The number of tracked rejections is
-// bounded.
+// A producer may restart with a new epoch or at sequence 0.
 func TestRejectedBatchAllowsProducerRestart(t *testing.T) {
 	s := newSingleReplica(t, Limits{})
 	for _, b := range []batchSpec{{producer: 1}, {producer: 2, epoch: 1, seq: 9}} {
 		s.p.RecordRejection(batchSpec{producer: b.producer, seq: 5}.batch())
 		s.stage(b)
-	}
-
-	for id := range int64(10 * maxRejectedBatches) {
-		s.p.RecordRejection(batchSpec{producer: 100 + id}.batch())
-	}
-	if got := len(s.p.rejected); got != maxRejectedBatches {
-		t.Errorf("tracked rejections = %v, want %v", got, maxRejectedBatches)
-	}
-	if s.p.findRejected(100) >= 0 {
-		t.Error("the oldest rejection was not evicted")
-	}
-
-	s.commit(batchSpec{producer: 99 + 10*maxRejectedBatches})
-	if len(s.p.rejected) != maxRejectedBatches-1 {
-		t.Errorf("got %d rejections after a retry, want %d", len(s.p.rejected), maxRejectedBatches-1)
 	}
 }
 
@@ -93,8 +80,8 @@ func TestRejectedBatchExpires(t *testing.T) {
 	now := start
 	for range 4 {
 		s.p.RecordRejection(retried.batch())
-		s.p.ExpireRejectedBatches(now)
-		if now == start && s.p.findRejected(abandoned.producer) < 0 {
+		s.expireRejections(now)
+		if now == start && s.try(batchSpec{producer: 7, seq: 6}) == nil {
 			t.Error("rejection expired immediately")
 		}
 		now += minProducerExpirationMS / 2
@@ -131,21 +118,14 @@ func TestRejectedDuplicateIsNotTracked(t *testing.T) {
 	s.stage(second)
 }
 
-// Eviction follows staging order, not producer ID.
-func TestRejectedBatchesEvictOldest(t *testing.T) {
-	s := newSingleReplica(t, Limits{})
-	for id := range int64(2 * maxRejectedBatches) {
-		s.stage(batchSpec{producer: 1000 - id})
-	}
+// try stages a batch and returns its error.
+func (s *singleReplica) try(b batchSpec) *protocol.Error {
+	_, err := s.p.Stage(b.batch(), StageOptions{AppendTime: -1})
+	return err
+}
 
-	s.p.BecomeFollower()
-
-	if latest := 1000 - int64(2*maxRejectedBatches-1); s.p.findRejected(latest) < 0 {
-		t.Errorf("got rejections %v, want them to include the latest producer, %d", s.p.rejected, latest)
-	}
-	if s.p.findRejected(1000) >= 0 {
-		t.Errorf("got rejections %v, want the oldest producer, 1000, to be evicted", s.p.rejected)
-	}
+func (s *singleReplica) expireRejections(now int64) {
+	s.p.ExpireRejectedBatches(func() int64 { return now })
 }
 
 // seedLog commits a record without a producer ID, after which unknown producers may start at any
@@ -219,28 +199,134 @@ func TestEmptyLogRejectionOutlastsFirstRecord(t *testing.T) {
 	s.stage(batchSpec{producer: 8, seq: 5})
 }
 
-// All producers of a recreated topic retry in rotation, after others that never return.
-func TestEmptyLogAcceptsMoreProducersThanItTracks(t *testing.T) {
-	const producers = 2000
-	s := newSingleReplica(t, Limits{})
-	send := func(producer int64) (accepted bool) {
-		_, err := s.p.Stage(batchSpec{producer: producer, seq: 5}.batch(), StageOptions{AppendTime: -1})
-		return err == nil
-	}
-	for vanished := range int64(maxRejectedBatches) {
-		send(producers + vanished)
-	}
+// Each producer's first accepted batch is its oldest, and all producers succeed, even if they
+// outnumber the tracked rejections.
+func TestManyRejectedProducersPreserveOrder(t *testing.T) {
+	const producers = 5 * MaxRejectedBatches
+	const pipelined = 3
 
-	accepted := 0
-	for range 2 {
-		for producer := range int64(producers) {
-			if send(producer) {
-				accepted++
+	for name, c := range map[string]struct {
+		oldest int32
+		reject func(*singleReplica, batchSpec)
+	}{
+		"recreated topic": {oldest: 5, reject: func(s *singleReplica, b batchSpec) { s.try(b) }},
+		"new producers":   {reject: func(s *singleReplica, b batchSpec) { s.p.RecordRejection(b.batch()) }},
+		"expired producers": {
+			oldest: 5, reject: func(s *singleReplica, b batchSpec) { s.p.RecordRejection(b.batch()) },
+		},
+		"leader change": {reject: func(s *singleReplica, b batchSpec) { s.stage(b) }},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newSingleReplica(t, Limits{})
+			for id := range int64(producers) {
+				c.reject(s, batchSpec{producer: id, seq: c.oldest})
 			}
+			s.p.BecomeFollower()
+			s.becomeLeader(2)
+			s.seedLog()
+
+			if got := len(s.p.rejected.entries); got > MaxRejectedBatches {
+				t.Errorf("tracked rejections = %d, want at most %d", got, MaxRejectedBatches)
+			}
+			for id := range int64(producers) {
+				if s.try(batchSpec{producer: id, seq: c.oldest + 1}) == nil {
+					t.Fatalf("producer %d: the second batch was accepted before the retry of the first", id)
+				}
+			}
+
+			// Each round frees the entries that the next producers need.
+			stored := make(map[int64]int32)
+			for range producers/MaxRejectedBatches + 1 {
+				for id := range int64(producers) {
+					for n := stored[id]; n < pipelined; n++ {
+						if s.try(batchSpec{producer: id, seq: c.oldest + n}) != nil {
+							continue
+						}
+						if n != stored[id] {
+							t.Fatalf("producer %d: batch %d was accepted before batch %d", id, n, stored[id])
+						}
+						stored[id]++
+					}
+				}
+			}
+			for id := range int64(producers) {
+				if stored[id] != pipelined {
+					t.Fatalf("producer %d stored %d batches, want %d", id, stored[id], pipelined)
+				}
+			}
+		})
+	}
+}
+
+// A table that is full of producers that never return delays only unknown producers above sequence
+// 0, and only for a bounded time.
+func TestFullRejectionTableRecovers(t *testing.T) {
+	s := newSingleReplica(t, Limits{})
+	s.commit(batchSpec{producer: 1})
+	for vanished := range int64(MaxRejectedBatches + 1) {
+		s.p.RecordRejection(batchSpec{producer: 100 + vanished}.batch())
+	}
+	now := int64(1_700_000_000_000)
+	s.expireRejections(now)
+
+	s.stage(batchSpec{producer: 1, seq: 1})
+	s.stage(batchSpec{producer: 2})
+
+	resumed := batchSpec{producer: 3, seq: 5}
+	for range 2 {
+		if err := s.try(resumed); !isKafkaError(err, kerr.RequestTimedOut) {
+			t.Fatalf("unknown producer with a full table: got %v, want REQUEST_TIMED_OUT", err)
 		}
 	}
 
-	if accepted == 0 {
-		t.Error("no producer's retry was accepted")
+	// The evicted producers still cannot skip their first batch.
+	now += fullTableLifetimeMS + 1
+	s.expireRejections(now)
+	for _, b := range []batchSpec{{producer: 100, seq: 1}, resumed} {
+		if err := s.try(b); !isKafkaError(err, kerr.RequestTimedOut) {
+			t.Fatalf("producer %d after the eviction: got %v, want REQUEST_TIMED_OUT", b.producer, err)
+		}
+	}
+	s.stage(resumed)
+
+	s.expireRejections(now + rejectionScanIntervalMS)
+	s.expireRejections(now + rejectionScanIntervalMS + RejectionLifetimeMS + 1)
+	s.stage(batchSpec{producer: 4, seq: 5})
+}
+
+// Installing a snapshot must not let a batch overtake a rejected one.
+func TestRejectedBatchOutlastsSnapshot(t *testing.T) {
+	s := newSingleReplica(t, Limits{})
+	s.seedLog()
+	s.p.RecordRejection(batchSpec{producer: 7}.batch())
+
+	if err := s.p.Restore(s.p.Snapshot()); err != nil {
+		t.Fatal(err)
+	}
+	s.becomeLeader(2)
+
+	if s.try(batchSpec{producer: 7, seq: 1}) == nil {
+		t.Error("second batch was accepted before the retry of the first")
+	}
+	s.stage(batchSpec{producer: 7})
+}
+
+// In a recreated log, a producer that has only a marker may continue at any sequence, but must not
+// skip a rejected batch.
+func TestRejectedBatchAfterMarkerBlocksLaterSequences(t *testing.T) {
+	s := newSingleReplica(t, Limits{})
+	s.commit(batchSpec{marker: &batch.Marker{ProducerID: 7}})
+	first := batchSpec{producer: 7, seq: 5, transactional: true}.batch()
+	second := batchSpec{producer: 7, seq: 6, transactional: true}.batch()
+	recreated := StageOptions{AppendTime: -1, LostSequences: true}
+	s.p.RecordRejection(first)
+
+	if _, err := s.p.Stage(second, recreated); err == nil {
+		t.Fatal("second batch was accepted before the retry of the first")
+	}
+	for _, b := range []batch.Batch{first, second} {
+		if _, err := s.p.Stage(b, recreated); err != nil {
+			t.Errorf("retry of sequence %d: %v", b.BaseSequence(), err)
+		}
 	}
 }

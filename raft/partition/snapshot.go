@@ -61,7 +61,7 @@ func (p *Partition) Restore(b []byte) error {
 	p.tail = nil
 	p.staged = nil
 	clear(p.expired)
-	p.rejected = nil
+	p.rejected.dropAll() // the snapshot may contain their retries
 
 	if len(b) == 0 {
 		return nil

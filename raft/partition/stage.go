@@ -51,6 +51,9 @@ type StageOptions struct {
 	// LostSequences is set if the log was recreated, so that producers can continue sequences that it
 	// does not contain.
 	LostSequences bool
+	// MayFollowRejection is set if an earlier batch of the producer may have been rejected without this
+	// replica's knowledge. An unknown producer must then confirm a sequence above 0 with a retry.
+	MayFollowRejection bool
 	// Rejection, if set, fails the batches unless they duplicate an earlier append.
 	Rejection *protocol.Error
 }
@@ -64,15 +67,6 @@ const MaxProducers = 1 << 16
 var ErrTooManyProducers = protocol.Errorf(kerr.KafkaStorageError,
 	"the partition has reached its limit of idempotent producers: retry after an existing "+
 		"producer has been idle for several minutes")
-
-// errUnconfirmedSequence makes a producer resend its unacknowledged batches with the same sequences.
-//
-// OUT_OF_ORDER_SEQUENCE_NUMBER is fatal to librdkafka, as is UNKNOWN_PRODUCER_ID for a batch that it
-// has already retried. Sarama and KafkaJS fail the batch after either. Other retriable errors make
-// franz-go wait for its next metadata refresh.
-var errUnconfirmedSequence = protocol.Errorf(kerr.RequestTimedOut,
-	"the partition has never had records, and the producer did not start at sequence 0: "+
-		"retry, starting with the oldest unacknowledged batch")
 
 // effectiveProducerLimit applies the default and cap to StageOptions.MaxProducers.
 func effectiveProducerLimit(limit int) int {
@@ -224,8 +218,8 @@ func (p *Partition) Stage(batches []byte, o StageOptions) (Staged, *protocol.Err
 			return Staged{}, err
 		}
 		isNew = known == nil && first.BaseSequence() >= 0
-		if isNew {
-			p.clearRejected(id)
+		if first.BaseSequence() >= 0 {
+			p.rejected.remove(id)
 		}
 	}
 
@@ -252,25 +246,30 @@ func (p *Partition) validateProducerBatch(known *producer, b batch.Batch, o Stag
 	case known != nil && o.LostSequences && !o.RequireSequenceZero && known.hasOnlyMarkers(b.ProducerEpoch()):
 		// The marker ended a transaction whose records were in the lost log. librdkafka treats a
 		// sequence error in the next transaction as fatal.
-		return nil
+		return p.checkFirstBatch(b, o)
 	case known != nil:
 		return known.validateBatch(b)
 	case o.RequireSequenceZero && b.BaseSequence() > 0:
 		return protocol.Errorf(kerr.OutOfOrderSequenceNumber, "producer %d began a transaction with sequence %d",
 			b.ProducerID(), b.BaseSequence())
-	case p.staged.next == 0 && b.BaseSequence() > 0 && !p.isExpectedRetry(b):
-		// Either the producer continues its sequence from a deleted topic of the same name, or an
-		// earlier batch was rejected before this replica existed (KAFKA-15591). Clients retry their
-		// oldest batch first, so the retry shows where the sequence starts.
-		p.RecordRejection(b)
-		return errUnconfirmedSequence
-	case b.BaseSequence() >= 0 && p.atProducerLimit(o.MaxProducers): // Coordinators limit their unsequenced producers.
+	}
+
+	// In an empty log, a sequence above 0 either continues a deleted topic of the same name, or follows
+	// a batch that was rejected before this replica existed (KAFKA-15591).
+	if p.staged.next == 0 {
+		if err := p.confirmFirstSequence(b); err != nil {
+			return err
+		}
+	}
+
+	// Coordinators limit their unsequenced producers.
+	if b.BaseSequence() >= 0 && p.atProducerLimit(o.MaxProducers) {
 		// The producer's next batches may be in flight. If capacity becomes free, none of them may
 		// be accepted as its first batch.
 		p.RecordRejection(b)
 		return ErrTooManyProducers
 	}
-	return p.checkRetryOrder(b)
+	return p.checkFirstBatch(b, o)
 }
 
 // duplicateResult returns the Stage result for a retry of this batch.

@@ -51,6 +51,8 @@ type produceState struct {
 	deferred         []partitionAppend // appends delayed by throttling
 	schemas          host.Validator    // nil unless a topic validates schemas; used only by the reader goroutine
 
+	rejections *connectionRejections
+
 	mu        sync.Mutex
 	remaining int // partitions without a result, plus one until all appends have started
 	// replicating is the part of remaining that is committed and waits for min.insync.replicas.
@@ -84,6 +86,7 @@ func produce(c *Call) {
 		acks:            request.Acks,
 		deadline:        c.Cluster.Runtime().Now().Add(timeout),
 		firstTxnBatches: countFirstTxnBatches(request),
+		rejections:      c.connectionRejections(),
 		remaining:       1,
 		release:         c.pending.Hold(),
 		counters:        c.Cluster.InFlight(),
@@ -261,6 +264,7 @@ func (p *produceState) appendTopic(
 			err = p.appendPartition(t, &request.Partitions[k], part)
 		}
 		if err != nil {
+			p.rejections.record(producerOf(request.Partitions[k].Records), err)
 			setProduceError(part, err)
 		}
 	}
@@ -335,22 +339,25 @@ func (p *produceState) appendPartition(
 	p.mu.Unlock()
 	p.counters.Acquire(inflight.Records, 1)
 
+	producer := b.ProducerID()
 	join := p.newTxnJoinRequest(b, t, request.Partition)
 	appendRequest := &replica.AppendRequest{
-		Batches:          b,
-		Epoch:            -1,
-		MinISR:           minISR,
-		UseLogAppendTime: validator.settings.AppendTime,
-		Rejection:        rejection,
-		Transaction:      join,
-		From:             p.call.From,
-		Admin:            p.call.Tenant.Admin,
-		Trace:            p.call.startProduceTrace(leader.partition, b),
+		Batches:            b,
+		Epoch:              -1,
+		MinISR:             minISR,
+		UseLogAppendTime:   validator.settings.AppendTime,
+		Rejection:          rejection,
+		MayFollowRejection: p.rejections.mayAwaitRetry(producer),
+		Transaction:        join,
+		From:               p.call.From,
+		Admin:              p.call.Tenant.Admin,
+		Trace:              p.call.startProduceTrace(leader.partition, b),
 		Done: func(a replica.AppendResult) {
 			p.counters.Release(inflight.Records, 1)
 			if a.Err != nil && a.Err != rejection {
 				p.call.recordFailure(kmsg.Produce, leader.partition.RaftGroup, leader.ref.View().HighWatermark, a.Err)
 			}
+			p.rejections.record(producer, a.Err)
 			p.recordResult(func() {
 				p.setAppendResult(leader.partition, part, a)
 				if a.Err == rejection {

@@ -400,6 +400,38 @@ func TestNotEnoughReplicasPreservesOrder(t *testing.T) {
 	}
 }
 
+// A batch that is rejected before its topic exists must not be overtaken, although no replica has
+// seen it and the new log is no longer empty.
+func TestBatchRejectedWithoutReplicaPreservesOrder(t *testing.T) {
+	c := newCluster(t, nil)
+	send := func(producer int64, sequence int32) *kerr.Error {
+		b := batch.Build(newRecords(1))
+		b.SetProducer(producer, 0, sequence)
+		return kerr.TypedErrorForCode(c.produce(13, -1, b).ErrorCode)
+	}
+	if err := send(1, 0); err != nil {
+		t.Fatal(err)
+	}
+
+	c.id[0]++
+	if err := send(7, 5); err != kerr.UnknownTopicID {
+		t.Fatalf("first batch: got %v, want UNKNOWN_TOPIC_ID", err)
+	}
+	c.id[0]--
+
+	if err := send(8, 5); err != nil {
+		t.Errorf("producer without a rejection: %v", err)
+	}
+	for i, step := range []struct {
+		sequence int32
+		want     *kerr.Error
+	}{{6, kerr.RequestTimedOut}, {5, kerr.RequestTimedOut}, {6, kerr.OutOfOrderSequenceNumber}, {5, nil}, {6, nil}} {
+		if err := send(7, step.sequence); err != step.want {
+			t.Fatalf("step %d with sequence %d: got %v, want %v", i, step.sequence, err, step.want)
+		}
+	}
+}
+
 // A compacted topic rejects records with a null key, for every codec.
 func TestCompactedTopicsRequireKeys(t *testing.T) {
 	c := newCluster(t, map[string]string{"cleanup.policy": "compact,delete"})
