@@ -93,14 +93,20 @@ func TestManagerDelegatesToMembership(t *testing.T) {
 	}
 }
 
-// Above maxProducers, only producers with an open transaction are retained.
+// Above maxProducers, only producers with an open or a recent transaction are retained.
 func TestIdleProducersEvictedOverLimit(t *testing.T) {
 	c := New(Config{}, fakeGroupTypes{})
 	for id := range int64(maxProducers + 2) {
 		c.openTransaction(coordination.Producer{ID: id, Transactional: true}).groups = nil
 	}
 	c.openTransaction(coordination.Producer{ID: 7, Transactional: true})
+
 	c.ApplyRetention(1)
+	if len(c.producers) != maxProducers+2 {
+		t.Errorf("got %d producers, want all: their coordinator epochs must still fence markers", len(c.producers))
+	}
+
+	c.ApplyRetention(1 + minProducerRetentionMS)
 	if len(c.producers) != 1 || !c.HasOpenTransaction(7) {
 		t.Errorf("got %d producers, want only producer 7", len(c.producers))
 	}

@@ -67,17 +67,21 @@ func (mgr *Manager) openTransaction(producer coordination.Producer) *producerSta
 	return p
 }
 
-// expireProducers removes producers idle for producerRetentionMS, or all idle producers if
-// maxProducers is exceeded. This is safe because unknown producers are verified with the
-// transaction coordinator.
+// expireProducers removes producers idle for producerRetentionMS, or for minProducerRetentionMS if
+// maxProducers is exceeded. An unknown producer's commits are verified with the transaction
+// coordinator, but a previous coordinator's delayed marker is no longer fenced.
 func (mgr *Manager) expireProducers(now int64) {
-	overLimit := len(mgr.producers) > maxProducers
+	retention := int64(producerRetentionMS)
+	if len(mgr.producers) > maxProducers {
+		retention = minProducerRetentionMS
+	}
+
 	for id, p := range mgr.producers {
-		idleTooLong := p.idleSince > 0 && now-p.idleSince >= producerRetentionMS
+		idleTooLong := p.idleSince > 0 && now-p.idleSince >= retention
 		switch {
 		case p.groups != nil:
 			// A producer with an open transaction never expires.
-		case overLimit || idleTooLong:
+		case idleTooLong:
 			delete(mgr.producers, id)
 			mgr.memory.Charge(producerAccountKey(id), -producerOverhead)
 		case p.idleSince == 0 || p.idleSince > now:
@@ -88,6 +92,10 @@ func (mgr *Manager) expireProducers(now int64) {
 
 // maxProducers is the producer count above which idle producers are evicted.
 const maxProducers = 10_000
+
+// minProducerRetentionMS protects a producer between two of its transactions, when a delayed marker
+// could end the second. Until then, the memory budget limits the producers by rejecting new ones.
+const minProducerRetentionMS = 300_000
 
 // producerRetentionMS matches Kafka's default producer ID expiration.
 const producerRetentionMS = 24 * 3600 * 1000
