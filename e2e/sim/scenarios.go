@@ -187,6 +187,14 @@ var Scenarios = []Scenario{
 		topicDefaults: map[string]string{"min.insync.replicas": "5"},
 		workloads:     defaultWorkloads,
 	},
+	{
+		Name: "producer-crowd", Description: "more new idempotent producers than a replica tracks rejections for",
+		minNodes: 3, maxNodes: 3, duration: time.Minute,
+		settings:      map[string]string{"replica.lag.time.max.ms": "2000"},
+		topicDefaults: map[string]string{"min.insync.replicas": "3"},
+		topics:        []clients.TopicPlan{clients.CrowdPlan},
+		workloads:     []workload{{"crowd", clients.RunProducerCrowd}},
+	},
 	healthScenario,
 	movesScenario,
 	slowLinksScenario,
@@ -222,7 +230,7 @@ const lowMemoryBytes = 4 << 20
 // Scenarios ends with the newer scenarios, followed by those that must be requested by name. One in
 // newerScenarioOneIn seeds selects a newer scenario; other seeds retain their original scenario.
 const (
-	explicitOnlyScenarios = 12
+	explicitOnlyScenarios = 13
 	newerScenarios        = 4
 	newerScenarioOneIn    = 4
 )

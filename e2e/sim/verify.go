@@ -35,6 +35,8 @@ func (sim *simulation) verifyHistory() {
 		}
 	}
 
+	sim.CheckImpliedAcks(starts)
+
 	h := sim.History
 	h.Sends = retainedSends(h.Sends, starts)
 	for _, v := range history.Check(h, final) {

@@ -41,6 +41,8 @@ type Load struct {
 	deleted map[string]bool // topics with a requested deletion
 	values  int
 	Acked   int
+	// impliedAcks are the batches that only a later success acknowledged.
+	impliedAcks []*pendingBatch
 	// ResponseLossPermille is the rate at which a response is dropped and its connection closed.
 	ResponseLossPermille int
 	KillMembers          bool // group members crash without leaving

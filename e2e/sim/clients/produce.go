@@ -17,12 +17,13 @@ type pendingBatch struct {
 	batch     batch.Batch
 	records   []int
 	call      *call
+	minOffset int64 // lower bound of the batch's offset
 }
 
 // NewBatch builds a batch of one to three records and adds them to the history.
 func (c *Client) NewBatch(p Partition, idempotent bool) *pendingBatch {
 	w := c.World
-	out := &pendingBatch{partition: p}
+	out := &pendingBatch{partition: p, minOffset: int64(len(w.Observed[p]))}
 	var records []batch.Record
 	for range 1 + w.RandIntN(3) {
 		id, value := w.recordSend(c.name, idempotent, p)
@@ -202,6 +203,8 @@ func (c *Client) sendUntilAcked(window []*pendingBatch) bool {
 
 		for _, p := range window {
 			p.call = nil
+		}
+		for _, p := range window {
 			if !c.SendBatch(p) {
 				break
 			}
@@ -212,12 +215,6 @@ func (c *Client) sendUntilAcked(window []*pendingBatch) bool {
 			return true
 		}
 
-		for _, p := range window[1:] {
-			if p.call != nil {
-				c.Await(p.call, RequestTimeout) // drain responses before retrying
-			}
-		}
-
 		if c.World.OneIn(8) && !c.World.Stopping {
 			c.SleepUpTo(45 * time.Second) // simulate a long client pause
 		}
@@ -226,22 +223,29 @@ func (c *Client) sendUntilAcked(window []*pendingBatch) bool {
 	return true
 }
 
-// awaitAcks processes responses in order until the first failure and returns the unacknowledged
-// batches.
+// awaitAcks reads the responses to a window of batches and returns the unacknowledged batches. As in
+// librdkafka, a success also acknowledges the earlier batches; see CheckImpliedAcks.
 func (c *Client) awaitAcks(window []*pendingBatch) []*pendingBatch {
-	for ; len(window) > 0 && window[0].call != nil; window = window[1:] {
-		o := c.AwaitProduce(window[0])
-		if o.Err == nil && o.Code != 0 && !isRetriable(o.Code) {
-			c.World.ReportViolation(world.NoDataLoss, "%s got %v for the next batch in sequence",
-				c.name, kerr.ErrorForCode(o.Code))
-		}
-
-		if o.Err != nil || o.Code != 0 {
+	w := c.World
+	oldest := 0 // first unacknowledged batch
+	for i, p := range window {
+		if p.call == nil {
 			break
 		}
-		c.World.RecordAck(window[0], o.Base)
+
+		o := c.AwaitProduce(p)
+		switch {
+		case o.Err != nil:
+		case o.Code == 0:
+			w.impliedAcks = append(w.impliedAcks, window[oldest:i]...)
+			w.RecordAck(p, o.Base)
+			oldest = i + 1
+		case i == oldest && !isRetriable(o.Code):
+			w.ReportViolation(world.NoDataLoss, "%s got %v for the next batch in sequence",
+				c.name, kerr.ErrorForCode(o.Code))
+		}
 	}
-	return window
+	return window[oldest:]
 }
 
 // initProducerID requests a new producer ID.

@@ -34,6 +34,18 @@ var partitionMutants = []Mutant{
 		}},
 	},
 	{
+		Name:        "rejections-forgotten",
+		Description: "a batch overtakes a rejected batch that did not fit in the replica's table",
+		Scenario:    "producer-crowd",
+		MaxSeeds:    8,
+		KnownSeed:   2,
+		Patches: []Patch{{
+			File: "raft/partition/rejected_batch.go",
+			Old:  `if p.rejected.incomplete || o.MayFollowRejection {`,
+			New:  `if (p.rejected.incomplete || o.MayFollowRejection) && !mutant.Enabled("rejections-forgotten") {`,
+		}},
+	},
+	{
 		Name:        "append-at-high-watermark",
 		Description: "a new leader assigns offsets from the high watermark instead of the log end",
 		MaxSeeds:    20,
