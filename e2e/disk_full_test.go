@@ -37,19 +37,7 @@ const (
 func mountSmallDisk(t *testing.T, n *cluster.Node, ownMiB, fillerMiB int) {
 	t.Helper()
 	hosts.Require(t)
-	if err := os.MkdirAll(n.Data(), 0o755); err != nil {
-		t.Fatal(err)
-	}
-	options := fmt.Sprintf("size=%dm,mode=755", ownMiB+fillerMiB)
-	if err := syscall.Mount("tmpfs", n.Data(), "tmpfs", 0, options); err != nil {
-		t.Fatalf("mount a file system of %d MiB: %v", ownMiB+fillerMiB, err)
-	}
-
-	n.AddCleanup(func() {
-		if err := syscall.Unmount(n.Data(), syscall.MNT_DETACH); err != nil {
-			t.Errorf("unmount the small file system: %v", err)
-		}
-	})
+	n.MountTmpfs(int64(ownMiB+fillerMiB) * mib)
 	resizeFiller(t, n, int64(fillerMiB)*mib)
 	n.Args(fmt.Sprintf("--disk.free.min.bytes=%d", lowMiB*mib), fmt.Sprintf("--disk.ballast.bytes=%d", ballastMiB*mib))
 }

@@ -106,6 +106,12 @@ tasks:
         go test -tags clients,root -count=1 -vet=off -parallel 2 -timeout 60m -v -run TestContinuity
         ./e2e/clients {{.CLI_ARGS}}
 
+  e2e:producers:
+    summary: Check the record order of 2,000 idempotent producers through four faults (requires root and Python)
+    deps: ['require:root', binary]
+    cmds:
+      - go test -tags clients,root -count=1 -vet=off -timeout 20m -v -run TestManyProducersKeepOrder ./e2e/clients
+
   e2e:race:
     summary: Run the acceptance tests against nodes built with the race detector (requires a C compiler)
     env:
