@@ -18,10 +18,10 @@ import (
 	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
-// The cluster is upgraded to a build with additional node registration data and another feature
-// level, rolled back and upgraded again. Nodes must rejoin under either metadata leader version,
-// without repeated registration or data loss.
-func TestRollingUpgradeAndRollback(t *testing.T) {
+// This build will be the previous release of a successor, which the test simulates with additional
+// node registration data and another feature level. Nodes must rejoin without repeated registration
+// or data loss. e2e/chaos tests the upgrade from the real previous release.
+func TestFutureBuildJoinsCluster(t *testing.T) {
 	longtest.Require(t)
 	t.Parallel()
 

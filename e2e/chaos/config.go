@@ -25,6 +25,9 @@ type Config struct {
 	racks bool // each initial node is in a rack named after its ID
 	// args are additional server flags of the initial nodes.
 	args []string
+	// lightLoad divides the producers' rates by lightLoadDivisor and omits the probes, so that a long
+	// test needs little CPU time.
+	lightLoad bool
 	// tolerateStalls applies cluster.TolerateStalls, which also extends the recovery timeouts.
 	tolerateStalls bool
 }
@@ -33,6 +36,8 @@ type Config struct {
 const replicas = 3
 
 const standbyNodes = 3
+
+const lightLoadDivisor = 10
 
 // Partition counts of the load and probe topics. Fewer partitions are probed to limit the cost of
 // the linearizability check.

@@ -92,15 +92,19 @@ func (r *Run) startWorkload(name string) *workload {
 		Topic:      l.topics[0],
 		Partitions: loadPartitions,
 		Producers:  2,
-		Interval:   10 * time.Millisecond,
+		Interval:   r.interval(10 * time.Millisecond),
 	})
 	l.plain = load.Start(r.t, c, rec, load.Config{
 		Topic:         l.topics[1],
 		Partitions:    loadPartitions,
-		Interval:      20 * time.Millisecond,
+		Interval:      r.interval(20 * time.Millisecond),
 		NonIdempotent: true,
 	})
-	l.source = load.Start(r.t, c, rec, load.Config{Topic: l.topics[3], Partitions: 1, Interval: 20 * time.Millisecond})
+	l.source = load.Start(r.t, c, rec, load.Config{
+		Topic:      l.topics[3],
+		Partitions: 1,
+		Interval:   r.interval(20 * time.Millisecond),
+	})
 
 	l.copiers = load.StartCopiers(r.t, c, load.CopyConfig{
 		From:       l.topics[3],
@@ -111,18 +115,36 @@ func (r *Run) startWorkload(name string) *workload {
 	})
 
 	l.group = load.StartGroup(r.t, c, rec, load.GroupConfig{Group: l.groupID, Topic: l.topics[0], Members: 2})
-	l.stop = append(l.stop, load.Watch(r.t, c, rec, l.topics[0]), load.Watch(r.t, c, rec, l.topics[1]),
-		load.Probe(r.t, c, rec, l.topics[2], probePartitions))
+	l.stop = append(l.stop, load.Watch(r.t, c, rec, l.topics[0]), load.Watch(r.t, c, rec, l.topics[1]))
+	if !r.lightLoad {
+		l.stop = append(l.stop, load.Probe(r.t, c, rec, l.topics[2], probePartitions))
+	}
 	return l
+}
+
+// interval returns a producer's time between records, given its value under full load.
+func (r *Run) interval(full time.Duration) time.Duration {
+	if r.lightLoad {
+		return full * lightLoadDivisor
+	}
+	return full
+}
+
+// records returns the number of records that show progress, given its value under full load.
+func (r *Run) records(full int) int {
+	if r.lightLoad {
+		return full / lightLoadDivisor
+	}
+	return full
 }
 
 // waitForProgress waits until all nodes are ready and every client type makes progress.
 func (r *Run) waitForProgress(l *workload) {
 	r.t.Helper()
 	r.Cluster.WaitReady()
-	l.idempotent.Wait(50, r.Cluster.Timeout(recoveryTimeout))
-	l.plain.Wait(20, r.Cluster.Timeout(recoveryTimeout))
-	l.group.Wait(50, r.Cluster.Timeout(recoveryTimeout))
+	l.idempotent.Wait(r.records(50), r.Cluster.Timeout(recoveryTimeout))
+	l.plain.Wait(r.records(20), r.Cluster.Timeout(recoveryTimeout))
+	l.group.Wait(r.records(50), r.Cluster.Timeout(recoveryTimeout))
 	l.group.WaitCommits(2, r.Cluster.Timeout(recoveryTimeout))
 	l.copiers.Wait(2, r.Cluster.Timeout(recoveryTimeout))
 }

@@ -25,6 +25,8 @@ type Run struct {
 	episodes int
 	builds   *builds // nil without Config.MixedBuilds
 
+	lightLoad bool // see Config
+
 	links         map[*Fault]map[hosts.Path]hosts.Link // effects of active network faults
 	downCount     map[int]int                          // by node: active faults that stopped it
 	powerOffCount map[int]int                          // by node: active power faults
@@ -51,6 +53,7 @@ func Start(t testing.TB, cfg Config) *Run {
 
 	r := &Run{
 		t:             t,
+		lightLoad:     cfg.lightLoad,
 		links:         map[*Fault]map[hosts.Path]hosts.Link{},
 		downCount:     map[int]int{},
 		powerOffCount: map[int]int{},

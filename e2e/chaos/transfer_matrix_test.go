@@ -6,15 +6,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"github.com/troupe-mq/troupe/actors/security/certs"
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 	"github.com/troupe-mq/troupe/e2e/internal/hosts"
 	"github.com/troupe-mq/troupe/e2e/internal/load"
@@ -265,30 +262,4 @@ func countRecords(ctx context.Context, c *cluster.Cluster) (records int64, err e
 	ends, err := c.Admin().ListEndOffsets(ctx, transferTopic)
 	ends.Each(func(end kadm.ListedOffset) { records += end.Offset })
 	return records, errors.Join(err, ends.Error())
-}
-
-// peerTLSFlags returns the server flags for mutual TLS with a certificate that all nodes share.
-func peerTLSFlags(t *testing.T) []string {
-	t.Helper()
-
-	ca, err := certs.NewAuthority("test")
-	if err != nil {
-		t.Fatal(err)
-	}
-	member := certs.Member{Cluster: "test", Node: certs.AnyNode}
-	certificate, key, err := ca.Issue(certs.Request{Name: "node", URI: member.URI().String()})
-	if err != nil {
-		t.Fatal(err)
-	}
-
-	dir := t.TempDir()
-	caFile, nodeFile := filepath.Join(dir, "ca.pem"), filepath.Join(dir, "node.pem")
-	caCertificate, _ := ca.PEM()
-	err = errors.Join(
-		os.WriteFile(caFile, caCertificate, 0o600),
-		os.WriteFile(nodeFile, append(key, certificate...), 0o600))
-	if err != nil {
-		t.Fatal(err)
-	}
-	return []string{"--peer.tls.ca=" + caFile, "--peer.tls.certificate=" + nodeFile}
 }

@@ -5,87 +5,28 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/troupe-mq/troupe/e2e/internal/inprocess"
+	"github.com/troupe-mq/troupe/e2e/internal/load"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
-// streamsMember simulates a Kafka Streams member that accepts every assignment.
-type streamsMember struct {
-	group                string // application ID
-	id                   string
-	epoch                int32
-	coordinator          int            // node that accepted the last heartbeat
-	activeTasks          []kmsg.TaskIDs // nil until the first assignment
-	descriptionRequested bool           // the coordinator requested the topology description
-}
-
-// heartbeat locates the coordinator, sends a heartbeat and reports whether it succeeded.
-func (m *streamsMember) heartbeat(t *testing.T, client *kgo.Client) bool {
-	t.Helper()
-	r := kmsg.NewPtrStreamsGroupHeartbeatRequest()
-	r.Group, r.MemberID, r.MemberEpoch = m.group, m.id, m.epoch
-	r.ActiveTasks, r.StandbyTasks, r.WarmupTasks =
-		append([]kmsg.TaskIDs{}, m.activeTasks...), []kmsg.TaskIDs{}, []kmsg.TaskIDs{}
-	if m.epoch == 0 {
-		words, changelog := m.group+"-words-repartition", m.group+"-count-changelog"
-		r.ActiveTasks = []kmsg.TaskIDs{}
-		r.RebalanceTimeoutMillis, r.ProcessID = 10_000, &m.id
-		r.Topology = &kmsg.StreamsGroupHeartbeatRequestTopology{
-			Subtopologies: []kmsg.StreamsGroupHeartbeatRequestTopologySubtopology{
-				{SubtopologyID: "0", SourceTopics: []string{workTopic}, RepartitionSinkTopics: []string{words}},
-				{SubtopologyID: "1", RepartitionSourceTopics: []kmsg.TopicInfo{{Topic: words}},
-					StateChangelogTopics: []kmsg.TopicInfo{
-						{Topic: changelog, Configs: []kmsg.TopicInfoConfig{{Key: "cleanup.policy", Value: "compact"}}},
-					}},
-			},
-		}
-	}
-	coordinator := kadm.NewClient(client).FindGroupCoordinators(context.Background(), r.Group)[r.Group]
-	if coordinator.Err != nil {
-		return false
-	}
-	resp, err := client.Broker(int(coordinator.NodeID)).Request(context.Background(), r)
-	if err != nil {
-		return false
-	}
-	got := resp.(*kmsg.StreamsGroupHeartbeatResponse)
-	switch kerr.ErrorForCode(got.ErrorCode) {
-	case nil:
-	case kerr.UnknownMemberID, kerr.FencedMemberEpoch:
-		m.epoch, m.activeTasks = 0, nil
-		return false
-	default:
-		return false
-	}
-	m.coordinator = int(coordinator.NodeID)
-	m.descriptionRequested = m.descriptionRequested || got.TopologyDescriptionRequired
-	if m.epoch = got.MemberEpoch; got.ActiveTasks != nil {
-		m.activeTasks = got.ActiveTasks
-	}
-	return true
+func newStreamsMember(group, id string) *load.StreamsMember {
+	return &load.StreamsMember{Group: group, ID: id, Topic: workTopic}
 }
 
 // sendToCoordinator sends r to the member's last coordinator. It does not use FindCoordinator,
 // because other nodes may not know the new coordinator yet after a failover.
-func (m *streamsMember) sendToCoordinator(t *testing.T, client *kgo.Client, r kmsg.Request) kmsg.Response {
+func sendToCoordinator(t *testing.T, client *kgo.Client, m *load.StreamsMember, r kmsg.Request) kmsg.Response {
 	t.Helper()
-	resp, err := client.Broker(m.coordinator).RetriableRequest(t.Context(), r)
+	resp, err := client.Broker(m.Coordinator).RetriableRequest(t.Context(), r)
 	if err != nil {
 		t.Fatal(err)
 	}
 	return resp
-}
-
-func (m *streamsMember) taskCount() (n int) {
-	for _, t := range m.activeTasks {
-		n += len(t.Partitions)
-	}
-	return n
 }
 
 // A streams group distributes its tasks, creates its internal topics and retains its state across
@@ -94,13 +35,13 @@ func TestStreamsProtocol(t *testing.T) {
 	c := inprocess.Start(t, troupetest.Nodes(3), troupetest.Topic(workTopic, workPartitions),
 		troupetest.Setting("group.streams.assignment.interval.ms", "0"))
 	client := c.Client()
-	one, two := &streamsMember{group: "counting", id: "one"}, &streamsMember{group: "counting", id: "two"}
+	one, two := newStreamsMember("counting", "one"), newStreamsMember("counting", "two")
 	polltest.Until(t, "the first member has all tasks", func() bool {
-		return one.heartbeat(t, client) && one.taskCount() == 2*workPartitions
+		return one.Heartbeat(t.Context(), client) == nil && one.TaskCount() == 2*workPartitions
 	})
 	shared := func() bool {
-		return one.heartbeat(t, client) && two.heartbeat(t, client) && one.taskCount() == workPartitions &&
-			two.taskCount() == workPartitions
+		return one.Heartbeat(t.Context(), client) == nil && two.Heartbeat(t.Context(), client) == nil &&
+			one.TaskCount() == workPartitions && two.TaskCount() == workPartitions
 	}
 	polltest.Until(t, "two members share the tasks", shared)
 
@@ -112,7 +53,7 @@ func TestStreamsProtocol(t *testing.T) {
 		t.Fatalf("unexpected application topics %+v (error: %v)", all, err)
 	}
 	update := kmsg.NewPtrStreamsGroupTopologyDescriptionUpdateRequest()
-	update.Group, update.MemberID = one.group, one.id
+	update.Group, update.MemberID = one.Group, one.ID
 	update.TopologyDescription.Subtopologies = []kmsg.TopologyDescriptionSubtopology{
 		{
 			SubtopologyID: "0",
@@ -121,21 +62,21 @@ func TestStreamsProtocol(t *testing.T) {
 			},
 		},
 	}
-	if r := one.sendToCoordinator(t, client,
-		update).(*kmsg.StreamsGroupTopologyDescriptionUpdateResponse); !one.descriptionRequested || r.ErrorCode != 0 {
+	if r := sendToCoordinator(t, client, one,
+		update).(*kmsg.StreamsGroupTopologyDescriptionUpdateResponse); !one.DescriptionRequested || r.ErrorCode != 0 {
 		t.Errorf("topology description: requested=%t, response %+v, want a request and no error",
-			one.descriptionRequested, r)
+			one.DescriptionRequested, r)
 	}
-	killed := one.coordinator
+	killed := one.Coordinator
 	c.Kill(killed)
-	epoch := one.epoch
+	epoch := one.Epoch
 	polltest.Until(t, "the new coordinator serves both members", shared)
-	if one.epoch != epoch {
-		t.Errorf("the epoch was %d, and is %d after the coordinator was killed", epoch, one.epoch)
+	if one.Epoch != epoch {
+		t.Errorf("the epoch was %d, and is %d after the coordinator was killed", epoch, one.Epoch)
 	}
 	describe := kmsg.NewPtrStreamsGroupDescribeRequest()
-	describe.Groups, describe.IncludeTopologyDescription = []string{one.group}, true
-	g := one.sendToCoordinator(t, client, describe).(*kmsg.StreamsGroupDescribeResponse).Groups[0]
+	describe.Groups, describe.IncludeTopologyDescription = []string{one.Group}, true
+	g := sendToCoordinator(t, client, one, describe).(*kmsg.StreamsGroupDescribeResponse).Groups[0]
 	if d := g.TopologyDescription; g.TopologyDescriptionStatus != 3 || d == nil ||
 		d.Subtopologies[0].Nodes[0].Name != "lines" {
 		t.Errorf("got group %+v after failover, want the stored topology description", g)

@@ -130,11 +130,11 @@ func pollToEnd(t *testing.T, c *kgo.Client, group, from string) {
 // stopped.
 func (f *toolFixture) startStreamsApp(t *testing.T, group string) (stop func()) {
 	t.Helper()
-	w, client := &streamsMember{group: group, id: "one"}, f.client(kgo.ClientID("streams"))
+	w, client := newStreamsMember(group, "one"), f.client(kgo.ClientID("streams"))
 	polltest.Until(t, "the application to have its tasks", func() bool {
-		return w.heartbeat(t, client) && w.taskCount() == 2*workPartitions
+		return w.Heartbeat(context.Background(), client) == nil && w.TaskCount() == 2*workPartitions
 	})
-	w.heartbeat(t, client) // Acknowledge the assignment.
+	_ = w.Heartbeat(context.Background(), client) // Acknowledge the assignment.
 	ctx, cancel := context.WithCancel(context.Background())
 	var heartbeats sync.WaitGroup
 	heartbeats.Go(func() {
@@ -143,10 +143,10 @@ func (f *toolFixture) startStreamsApp(t *testing.T, group string) (stop func()) 
 		for {
 			select {
 			case <-tick.C:
-				w.heartbeat(t, client)
+				_ = w.Heartbeat(context.Background(), client)
 			case <-ctx.Done():
-				w.epoch = -1
-				w.heartbeat(t, client)
+				w.Epoch = -1
+				_ = w.Heartbeat(context.Background(), client)
 				return
 			}
 		}

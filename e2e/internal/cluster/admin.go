@@ -48,6 +48,11 @@ func (n *Node) Moves(ctx context.Context) (adminapi.Moves, error) {
 	return getJSON[adminapi.Moves](ctx, n, "/admin/moves")
 }
 
+// Progress returns the applied indexes reported by /debug/progress.
+func (n *Node) Progress(ctx context.Context) (adminapi.Progress, error) {
+	return getJSON[adminapi.Progress](ctx, n, "/debug/progress")
+}
+
 func getJSON[T any](ctx context.Context, n *Node, path string) (v T, err error) {
 	body, err := n.Get(ctx, path)
 	if err != nil {

@@ -1,13 +1,11 @@
 package cluster
 
 import (
-	"context"
 	"os"
 	"strconv"
 	"testing"
 
 	"github.com/troupe-mq/troupe/actors/node/nodetest"
-	"github.com/troupe-mq/troupe/protocol/adminapi"
 )
 
 // delayedNodeEnv is faultinject.DelayedNodeEnv. Importing that package would link the whole broker
@@ -72,7 +70,5 @@ func (c *Cluster) responsiveNodes() (nodes []nodetest.Node) {
 }
 
 func (n *Node) progressSource() nodetest.Node {
-	return nodetest.Node{ID: n.ID, Progress: func(ctx context.Context) (adminapi.Progress, error) {
-		return getJSON[adminapi.Progress](ctx, n, "/debug/progress")
-	}}
+	return nodetest.Node{ID: n.ID, Progress: n.Progress}
 }

@@ -28,6 +28,8 @@ type Config struct {
 	Size          int           // minimum value size in bytes
 	NonIdempotent bool          // disables idempotent writes
 	Options       []kgo.Opt     // additional client options
+	// Key returns the key of a producer's record, given its zero-based index. Nil omits the keys.
+	Key func(index int) string
 }
 
 // Producers run until Stop.
@@ -124,6 +126,10 @@ func (p *Producers) send(ctx context.Context, cl *kgo.Client, name string, i int
 		Partition: partition.Index,
 		Value:     []byte(value + strings.Repeat(" ", max(0, p.cfg.Size-len(value)))),
 	}
+	if p.cfg.Key != nil {
+		r.Key = []byte(p.cfg.Key(i))
+	}
+
 	// Do not use ctx: canceling an in-flight record would break the idempotent producer's sequence.
 	cl.Produce(context.Background(), r, func(r *kgo.Record, err error) {
 		defer p.inFlight.Done()
