@@ -175,6 +175,15 @@ tasks:
     summary: Run the commands of the getting started, deployment, security, scaling, upgrade and zone guides (Linux)
     cmds: ['go test -tags quickstart -count=1 -timeout 30m -v ./e2e/guides {{.CLI_ARGS}}']
 
+  # The scenarios and the Markdown both come from the previous release.
+  e2e:guides:previous:
+    summary: Run the guides of the previous release against this build (Linux; requires Git history)
+    deps: [binary]
+    cmds:
+      - >-
+        previous=$(.ci/build-previous) && E2E_BIN=$(realpath "${E2E_BIN:-bin/troupe}")
+        go test -C "$previous" -tags quickstart -count=1 -timeout 30m -v ./e2e/guides {{.CLI_ARGS}}
+
   e2e:quickstart:
     summary: Run and time the README quick start in empty home directories with the latest clients
     cmds: ['go test -tags quickstart -count=1 -timeout 30m -v ./e2e/quickstart {{.CLI_ARGS}}']
