@@ -92,7 +92,9 @@ func TestPeerConfirmedOnlyIfProtocolRangesOverlap(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			// The transport is not started, so no connection event changes the peer.
-			r, err := New(Options{Self: 2, Listen: Address{"127.0.0.1:0", "127.0.0.1:0"}, Logger: slog.New(slog.DiscardHandler)})
+			r, err := New(Options{
+				Self: 2, Listen: Address{"127.0.0.1:0", "127.0.0.1:0"}, Logger: slog.New(slog.DiscardHandler),
+			})
 			if err != nil {
 				t.Fatal(err)
 			}

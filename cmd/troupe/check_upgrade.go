@@ -28,8 +28,9 @@ const downtimeUpgradeSteps = "once all have stopped, install this binary and sta
 	"https://github.com/troupe-mq/troupe/blob/main/docs/guides/upgrades.md#upgrade-with-downtime"
 
 // checkUpgrade implements `troupe server --check-upgrade`. It reports whether the configured node
-// could restart with this build while the other nodes keep running, and what would change. listeners
-// and configErr are the results of the startup checks. An empty address selects the node itself.
+// could restart with this build while the other nodes keep running, and what would change.
+// listeners and configErr are the results of the startup checks. An empty address selects the node
+// itself.
 func checkUpgrade(
 	c *cobra.Command, cfg *config.Config, address string, listeners startup.Result, configErr error,
 ) error {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"log/slog"
@@ -48,7 +49,9 @@ func serveRoutes(t *testing.T, bodies map[string]any) string {
 func versionRoutes(level int16, protocols ...int) map[string]any {
 	v := adminapi.Versions{Features: map[string]int16{metadata.ClusterVersion: level}}
 	for id, p := range protocols {
-		v.Nodes = append(v.Nodes, adminapi.NodeVersion{ID: int32(id), Version: "v0", MinPeerProtocol: p, MaxPeerProtocol: p})
+		v.Nodes = append(v.Nodes, adminapi.NodeVersion{
+			ID: int32(id), Version: "v0", MinPeerProtocol: p, MaxPeerProtocol: p,
+		})
 	}
 	return map[string]any{"/version": v}
 }
@@ -60,8 +63,8 @@ func runCheckUpgrade(t *testing.T, routes map[string]any, args ...string) (outpu
 	c.SetOut(out)
 	c.SetErr(out)
 	ran, err := run(c, append([]string{
-		"server", "--check-upgrade", "--node.id=0", "--data.dir=" + t.TempDir(), "--listeners=PLAINTEXT://localhost:9092",
-		"--address=" + serveRoutes(t, routes),
+		"server", "--check-upgrade", "--node.id=0", "--data.dir=" + t.TempDir(),
+		"--listeners=PLAINTEXT://localhost:9092", "--address=" + serveRoutes(t, routes),
 	}, args...))
 	if err != nil {
 		return out.String() + err.Error(), exitCode(ran, err)
@@ -77,18 +80,21 @@ func TestCheckUpgradeAndHookRejectIncompatibleCluster(t *testing.T) {
 	own := transport.LocalVersion("").MaxProtocol
 	const down = 0
 	for name, test := range map[string]struct {
-		routes map[string]any
-		want   string // in the error; empty if the upgrade is possible
+		routes   map[string]any
+		replicas int    // of the Helm release; the default is 3
+		want     string // in the error; empty if the upgrade is possible
 		// hookAllows is set if the hook leaves the problem to its can-restart check.
 		hookAllows bool
 	}{
 		"same protocol":     {routes: versionRoutes(1, own, own)},
-		"single node":       {routes: versionRoutes(1, 3), hookAllows: true},
-		"previous release":  {routes: map[string]any{"/readyz": "", "/debug/progress": nil, "/admin/status": oldStatus}},
+		"single node":       {routes: versionRoutes(1, 3), replicas: 1},
 		"one old peer":      {routes: versionRoutes(1, own, 3), want: "node 1 uses peer protocol 3 (build v0)"},
 		"newer level":       {routes: versionRoutes(99, own, own), want: "a build that supports 99"},
 		"peer is down":      {routes: versionRoutes(1, own, down), want: "version of node 1", hookAllows: true},
 		"other HTTP server": {want: "not the HTTP address of a Troupe node"},
+		"previous release": {
+			routes: map[string]any{"/readyz": "", "/debug/progress": nil, "/admin/status": oldStatus},
+		},
 		"protocol 3": {
 			routes: map[string]any{"/readyz": "", "/admin/status": oldStatus},
 			want:   "node 1 uses peer protocol 3 (build old)\nInstead, stop all nodes together",
@@ -106,16 +112,17 @@ func TestCheckUpgradeAndHookRejectIncompatibleCluster(t *testing.T) {
 				t.Errorf("got exit code %d and %q, want the error %q", code, output, test.want)
 			}
 
-			old := kubernetes.Revision{Checksum: "old"}
+			replicas, ready := cmp.Or(test.replicas, 3), map[int]kubernetes.Revision{}
+			for id := range replicas {
+				ready[id] = kubernetes.Revision{Checksum: "old"}
+			}
 			hook := upgradeCheck{
 				clusterURL: serveRoutes(t, test.routes),
-				rollout:    kubernetes.Rollout{From: 3, To: 3, Ready: map[int]kubernetes.Revision{0: old, 1: old, 2: old}},
-			}
-			if name == "single node" {
-				hook.rollout.From, hook.rollout.To = 1, 1
+				rollout:    kubernetes.Rollout{From: replicas, To: replicas, Ready: ready},
 			}
 			err := hook.checkVersions(t.Context())
-			if (err == nil) != (isPossible || test.hookAllows) || err != nil && !strings.Contains(err.Error(), test.want) {
+			isAllowed := isPossible || test.hookAllows
+			if (err == nil) != isAllowed || err != nil && !strings.Contains(err.Error(), test.want) {
 				t.Errorf("the hook returned %v, want the error %q", err, test.want)
 			}
 		})
@@ -136,7 +143,8 @@ func TestUpgradeHookIgnoresUnreadyBrokers(t *testing.T) {
 
 func TestCheckUpgradeReportsConfigurationAndCluster(t *testing.T) {
 	output, code := runCheckUpgrade(t, versionRoutes(1, 3, 3), "--set=audit.allowed.operations=x")
-	if code == 0 || !strings.Contains(output, "audit.allowed.operations") || !strings.Contains(output, "peer protocol 3") {
+	hasBoth := strings.Contains(output, "audit.allowed.operations") && strings.Contains(output, "peer protocol 3")
+	if code == 0 || !hasBoth {
 		t.Errorf("got exit code %d and %q, want both errors", code, output)
 	}
 
@@ -171,7 +179,9 @@ func TestCheckUpgradeRejectsOpenListenerOnDirectoryWithUsers(t *testing.T) {
 		NodeID: 1, DataDir: t.TempDir(), Logger: slog.New(slog.DiscardHandler),
 		Listeners: []broker.Listener{{Name: "PLAINTEXT", Listen: "127.0.0.1:0"}},
 		Control:   broker.Endpoint{Listen: "127.0.0.1:0"}, Bulk: broker.Endpoint{Listen: "127.0.0.1:0"},
-		Disk: broker.Disk{MinFreeBytes: broker.Disabled, MinFreePercent: broker.Disabled, BallastBytes: broker.Disabled},
+		Disk: broker.Disk{
+			MinFreeBytes: broker.Disabled, MinFreePercent: broker.Disabled, BallastBytes: broker.Disabled,
+		},
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -213,7 +223,8 @@ func TestCheckUpgradeRejectsOpenListenerOnDirectoryWithUsers(t *testing.T) {
 
 func TestCheckUpgradeRejectsCRLInCollectorCA(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "ca.pem")
-	if err := os.WriteFile(file, []byte("-----BEGIN X509 CRL-----\nAA==\n-----END X509 CRL-----\n"), 0o600); err != nil {
+	const crl = "-----BEGIN X509 CRL-----\nAA==\n-----END X509 CRL-----\n"
+	if err := os.WriteFile(file, []byte(crl), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	t.Setenv("OTEL_EXPORTER_OTLP_CERTIFICATE", file)

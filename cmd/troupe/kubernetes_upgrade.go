@@ -116,7 +116,7 @@ func (u *upgradeCheck) checkVersions(ctx context.Context) error {
 		return nil
 	}
 
-	// Like checkDisruption, the request has no credentials, bypasses proxies and skips verification.
+	// Like checkDisruption, send no credentials, bypass proxies and skip the verification.
 	anonymous := cli.AdminSettings{TLS: &tls.Config{InsecureSkipVerify: true}}
 	e, err := newAdminEndpoint(anonymous, u.clusterURL, disruptionCheckTimeout)
 	if err != nil {
@@ -140,7 +140,7 @@ func (u *upgradeCheck) checkVersions(ctx context.Context) error {
 	return cmp.Or(cluster.checkLevels(), checkPeers(peers, downtimeRolloutSteps))
 }
 
-// needsCluster reports whether the rollout may start only after the cluster has confirmed its safety.
+// needsCluster reports whether the rollout may start only if the cluster confirms its safety.
 func (u *upgradeCheck) needsCluster() bool {
 	return u.allowUnsafeRestart != u.rollout.ID() && u.rollout.NeedsRestartCheck()
 }

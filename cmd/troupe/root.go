@@ -107,7 +107,7 @@ func nodeCommand(newFaults func() (*faultinject.Faults, error)) *cobra.Command {
 	c.Flags().BoolVar(&check, "check-config", false,
 		"validate and print the effective configuration, then exit (code 78 if invalid)")
 	c.Flags().BoolVar(&upgrade, "check-upgrade", false,
-		"check that this binary accepts the configuration and can join the running cluster, then exit")
+		"check the configuration and whether this binary can join the running cluster, then exit")
 	c.Flags().StringVar(&address, "address", "",
 		"with --check-upgrade, HTTP address of a running node (default: this node's http.listen)")
 	c.MarkFlagsMutuallyExclusive("check-config", "check-upgrade")
@@ -123,7 +123,8 @@ func nodeCommand(newFaults func() (*faultinject.Faults, error)) *cobra.Command {
 	}
 
 	c.RunE = func(c *cobra.Command, _ []string) error {
-		if address != "" && !upgrade {
+		// `troupe cluster join` accepts --address, like every command of its group.
+		if address != "" && !upgrade && c.Name() == "server" {
 			return errors.New("flag --address requires --check-upgrade; to set the node's own address, use --listeners")
 		}
 

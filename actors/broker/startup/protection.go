@@ -100,8 +100,8 @@ func (p Protection) dependsOnContents() bool {
 	return readProtection(p.dir) == unrecorded && p.exposes(p.inferred)
 }
 
-// CheckContents completes Listeners.Check for a directory without a mark. It calls hasUsersOrACLs only
-// if the result matters.
+// CheckContents completes Listeners.Check for a directory without a mark. It calls hasUsersOrACLs
+// only if the result matters.
 func (p Protection) CheckContents(hasUsersOrACLs func() (bool, error)) error {
 	if !p.dependsOnContents() {
 		return nil

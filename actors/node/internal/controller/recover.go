@@ -124,8 +124,8 @@ func (ctl *Controller) hasLostMetadata(ctx context.Context, id metadata.NodeID) 
 func (ctl *Controller) checkNotIncompatible(nodes []metadata.NodeID) error {
 	for _, id := range nodes {
 		if version, found := ctl.nodeCtx.IncompatiblePeers()[id]; found {
-			return invalidRequestf("node %d is not lost, but runs an incompatible build with %s; see troupe cluster status",
-				id, version)
+			return invalidRequestf(
+				"node %d is not lost, but runs an incompatible build with %s; see troupe cluster status", id, version)
 		}
 	}
 	return nil
