@@ -82,9 +82,13 @@ func (u *upgrade) roll(to build) {
 func (u *upgrade) replaceGracefully(n *cluster.Node, to build) {
 	u.t.Logf("stopping node %d, and starting it with %s", n.ID, to.name)
 
+	n.UseBinary(to.binary)
+	if to == u.builds.current {
+		polltest.Eventually(u.t, "check the upgrade", func(context.Context) error { return n.CheckUpgrade() })
+	}
+
 	u.waitUntilSafeToStop(int(n.ID))
 	n.Stop()
-	n.UseBinary(to.binary)
 	n.Restart()
 	u.waitUntilServing()
 }

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"os/exec"
+	"slices"
 	"strings"
 
 	"github.com/troupe-mq/troupe/protocol/adminapi"
@@ -31,6 +32,22 @@ func (n *Node) RunAdminCommand(ctx context.Context, args ...string) (string, err
 			n.ID, strings.Join(args, " "), err, strings.TrimSpace(out.String()))
 	}
 	return out.String(), nil
+}
+
+// CheckUpgrade runs the node's next command line with --check-upgrade, while its process continues.
+// Call UseBinary first.
+func (n *Node) CheckUpgrade() error {
+	cmd, err := n.c.flavor.Command(n.c, n)
+	if err != nil {
+		return err
+	}
+
+	cmd.Args = slices.Concat(cmd.Args, n.extraArgs, []string{"--check-upgrade"})
+	cmd.Env = n.environment()
+	if out, err := cmd.CombinedOutput(); err != nil {
+		return fmt.Errorf("node %d: troupe server --check-upgrade: %w: %s", n.ID, err, out)
+	}
+	return nil
 }
 
 // Health returns the cluster health reported by /admin/status.
