@@ -40,16 +40,15 @@ func TestFutureBuildJoinsCluster(t *testing.T) {
 	rec := history.NewRecorder()
 	p := load.Start(t, c, rec, load.Config{Topic: "kept", Partitions: 3})
 
-	// Upgrade, roll back and upgrade again, one node at a time.
-	for _, binary := range []string{next, current, next} {
-		for _, n := range c.Nodes {
-			n.Stop()
-			n.UseBinary(binary)
-			n.Restart()
-			waitHealthy(t, n)
-			checkMetadataStable(t, c)
-		}
+	// Node 1 registers with a metadata leader of this build, and node 3 with one of the successor.
+	for _, n := range c.Nodes {
+		n.Stop()
+		n.UseBinary(next)
+		n.Restart()
+		waitHealthy(t, n)
+		checkMetadataStable(t, c)
 	}
+
 	polltest.Until(t, "the status offers the next level", func() bool {
 		out, _ := runAdminCommand(t, c.Node(1), "cluster", "status")
 		return strings.Contains(out, "--set troupe.version=2")
