@@ -71,7 +71,7 @@ func (q *permitQueue) onDequeued(m BulkMessage) {
 // entries can also be queued after a request, so only the time of the grant counts.
 func (q *permitQueue) parkBlocked(permits *list.List) {
 	for permits.Len() > 0 {
-		p := permits.Front().Value.(*Permit)
+		p := oldest(permits)
 		if q.queuedAppends[p.raftGroup] == 0 {
 			return
 		}
@@ -116,5 +116,7 @@ func (q *permitQueue) next() *Permit {
 	}
 	return nil
 }
+
+func oldest(permits *list.List) *Permit { return permits.Front().Value.(*Permit) }
 
 func removeOldest(permits *list.List) *Permit { return permits.Remove(permits.Front()).(*Permit) }
