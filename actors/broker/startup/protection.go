@@ -130,7 +130,7 @@ func (p Protection) Enforce(storedImage func() (*metadata.Image, error)) error {
 	}
 
 	// A run with only loopback listeners, as for a repair, is no decision to open the directory.
-	isLocalRun := p.configured == unsecured && len(p.open) == 0 && !p.isNew
+	isLocalRun := p.configured == unsecured && len(p.open) == 0
 	isStoreInMemory := IsNewDataDir(p.dir)
 	if isLocalRun || isStoreInMemory || readProtection(p.dir) == p.configured {
 		return nil

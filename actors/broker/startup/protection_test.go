@@ -72,6 +72,7 @@ func TestProtectionIsLoweredOnlyByOptOut(t *testing.T) {
 		"only peers are open":         {starts: []string{"sasl", "local open-peers"}, rejected: true},
 		"secured later":               {starts: []string{"open insecure", "sasl", "open"}, rejected: true},
 		"after a local run":           {starts: []string{"sasl", "local", "open"}, rejected: true},
+		"after only local runs":       {starts: []string{"local", "open"}, rejected: true},
 		"after a local opt-out":       {starts: []string{"sasl", "local insecure", "open"}, rejected: true},
 
 		"opt-out":                     {starts: []string{"sasl", "open insecure", "open"}},
@@ -80,7 +81,6 @@ func TestProtectionIsLoweredOnlyByOptOut(t *testing.T) {
 		"restored open cluster":       {starts: []string{"open insecure", "open"}},
 		"open container":              {starts: []string{"open image", "open image"}},
 		"container with two networks": {starts: []string{"sasl open image", "sasl open image"}},
-		"never secured":               {starts: []string{"local", "open"}},
 
 		"unmarked":                   {unmarked: true, starts: []string{"open"}, rejected: true},
 		"unmarked container":         {unmarked: true, starts: []string{"open image"}, rejected: true},

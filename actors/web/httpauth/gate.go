@@ -203,7 +203,8 @@ func (g *Gate) identifyCaller(r *http.Request) (Caller, *Denial) {
 	case g.reliesOnLocalAddress(r):
 		return v, newDenial(http.StatusUnauthorized,
 			"authentication required for changes on a secured node, even from its own machine: run the command "+
-				"as the node's user, log in as a Kafka user, or log in as %s with the password in DATA_DIR/%s",
+				"as the node's user, log in as %s with the password in DATA_DIR/%s, or, if the node has an "+
+				"authorizer, log in as a Kafka user with Alter on the cluster",
 			tokenUser, LocalTokenFile)
 	case g.rejectsAnonymous(r):
 		return v, newDenial(http.StatusUnauthorized,
