@@ -92,7 +92,7 @@ func (c *Call) alterGroupConfigs(
 	if err := c.authorizeDeadLetterChange(set); err != nil {
 		return err
 	}
-	if err := c.checkDeadLetterTopic(ctx, set[configdef.DeadLetterTopic]); err != nil {
+	if err := c.checkDeadLetterTopic(ctx, id, set[configdef.DeadLetterTopic]); err != nil {
 		return err
 	}
 
@@ -131,7 +131,7 @@ func (c *Call) authorizeDeadLetterChange(set map[string]*string) *protocol.Error
 
 // checkDeadLetterTopic rejects a dead-letter topic that could not receive records. topic is nil if
 // the change does not set it.
-func (c *Call) checkDeadLetterTopic(ctx context.Context, topic *string) *protocol.Error {
+func (c *Call) checkDeadLetterTopic(ctx context.Context, group string, topic *string) *protocol.Error {
 	if topic == nil || *topic == "" {
 		return nil
 	}
@@ -140,7 +140,7 @@ func (c *Call) checkDeadLetterTopic(ctx context.Context, topic *string) *protoco
 	if err := syncMetadata(ctx, c.Cluster); err != nil {
 		return err
 	}
-	return deadletter.CheckTopic(c.Cluster.Image(), *topic, c.Cluster.Authorizer(), c.From, c.Cluster.Setting)
+	return deadletter.CheckTopic(c.Cluster.Image(), group, *topic, c.Cluster.Authorizer(), c.From, c.Cluster.Setting)
 }
 
 // checkGroupConfig validates a group setting against the broker's limits, and replaces *value with

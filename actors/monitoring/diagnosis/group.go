@@ -17,12 +17,15 @@ const maxMarkers = 16
 // Group is the evidence about a consumer group.
 type Group struct {
 	Name       string
+	Share      bool // it is a share group
 	State      string
 	Members    int
 	Waiting    []string // members that have not completed the current rebalance, if known
 	Partitions []PartitionOffsets
 	Time       time.Time // time of collection
 	History    []Sample  // earlier observations, oldest first
+	// Reported holds the causes that nodes report for the partitions with HasReportedCause.
+	Reported []Finding
 }
 
 // Offsets holds the offsets of a partition. A missing or unknown offset is -1.
@@ -46,6 +49,8 @@ type PartitionOffsets struct {
 	HasRecord   bool         // a pending record was read
 	Drained     bool         // the remaining offsets were read and contain no pending record
 	Transaction *Transaction // nil if no open transaction was identified
+
+	HasReportedCause bool // Group.Reported explains why the members make no progress
 }
 
 // Sample is one observation of a group's progress.
@@ -117,6 +122,7 @@ func (g Group) diagnoseLogs() (all []Finding, lagging []PartitionOffsets) {
 			leaderless = append(leaderless, p)
 		case p.End < 0 || p.Lag < 0:
 			unknown = append(unknown, p)
+		case p.HasReportedCause && g.Members > 0: // without members, that cause is not the only one
 		case g.isBlocked(p):
 			blocked = append(blocked, p)
 		case p.Lag > 0 && !p.Drained:
@@ -124,6 +130,7 @@ func (g Group) diagnoseLogs() (all []Finding, lagging []PartitionOffsets) {
 		}
 	}
 
+	all = slices.Clone(g.Reported)
 	if leaderless != nil {
 		all = append(all, fault(NoLeader, "partitions have no leader and cannot be consumed").
 			withEvidence("no leader: %s", List(leaderless)).withRemedy("troupe explain stuck %s", leaderless[0]))

@@ -108,6 +108,20 @@ func (b *batchBuilder) headers(l sharedelivery.DeadLetter, offset int64) []batch
 	}
 }
 
+// minLetterBytes returns the size of a batch with the group's smallest possible dead letter.
+func minLetterBytes(group string) int {
+	b := batchBuilder{group: group, topic: "t"}
+	headers := b.headers(sharedelivery.DeadLetter{Rejected: true}, 0)
+	return len(batch.Build([]batch.Record{{Headers: headers}}))
+}
+
+// sufficientLetterBytes returns a batch size that fits any dead letter of the group without a copy.
+func sufficientLetterBytes(group string) int {
+	// This covers a topic name of 249 bytes, the longest numbers and cause, and headerHops.
+	const maxGrowth = 400
+	return minLetterBytes(group) + maxGrowth
+}
+
 // withoutReservedHeaders removes dead-letter headers, so that a producer cannot forge a record's
 // origin.
 func withoutReservedHeaders(all []batch.Header) []batch.Header {

@@ -26,18 +26,19 @@ type Destination struct {
 	topicOwner, copyOwner *authz.Client // clients that set Topic and Copy; nil if unknown
 }
 
-// CheckTopic returns an error if dead letters could not be written to the named topic on behalf of
-// owner. setting returns a broker setting.
+// CheckTopic returns an error if the group's dead letters could not be written to the named topic
+// on behalf of owner. setting returns a broker setting.
 func CheckTopic(
-	image *metadata.Image, name string, a authz.Authorizer, owner authz.Client, setting func(string) configdef.Value,
+	image *metadata.Image, group, name string, a authz.Authorizer, owner authz.Client,
+	setting func(string) configdef.Value,
 ) *protocol.Error {
-	return validateDestination(name, image.Topics[name], mayCreateTopic(a, owner, name), setting)
+	return validateDestination(group, name, image.Topics[name], mayCreateTopic(a, owner, name), setting)
 }
 
-// validateDestination checks that a topic may receive dead-letter records. t is nil if the topic
-// does not exist. As in Kafka, the name prefix and the topic's setting serve as the opt-in.
+// validateDestination checks that a topic may receive the group's dead letters. t is nil if the
+// topic does not exist. As in Kafka, the name prefix and the topic's setting serve as the opt-in.
 func validateDestination(
-	name string, t *metadata.Topic, mayCreate bool, setting func(string) configdef.Value,
+	group, name string, t *metadata.Topic, mayCreate bool, setting func(string) configdef.Value,
 ) *protocol.Error {
 	prefix := setting(prefixSetting).Text()
 	internal := strings.HasPrefix(name, "__") || (t != nil && t.Internal)
@@ -63,6 +64,10 @@ func validateDestination(
 		return protocol.Errorf(kerr.InvalidConfig,
 			"dead-letter topic %q is compacted and would retain only the last record per key: set cleanup.policy=delete",
 			name)
+	case t != nil && t.Settings().MaxMessageBytes < minLetterBytes(group):
+		return protocol.Errorf(kerr.InvalidConfig,
+			"dead-letter topic %q has max.message.bytes=%d, which no dead letter fits: set it to at least %d",
+			name, t.Settings().MaxMessageBytes, sufficientLetterBytes(group))
 	}
 	return nil
 }

@@ -226,7 +226,7 @@ func (w *Writer) writeBatch(t *task) (_ Result, err error) {
 
 	ctx, cancel := w.options.Runtime.Timeout(w.options.Context, attemptTimeout)
 	defer cancel()
-	to, err := w.ensureTopic(ctx, t.to.Topic, allowed.createTopic)
+	to, err := w.ensureTopic(ctx, t.Group, t.to.Topic, allowed.createTopic)
 	if err != nil {
 		return Result{}, err
 	}
@@ -274,10 +274,10 @@ func (w *Writer) writeBatch(t *task) (_ Result, err error) {
 }
 
 // ensureTopic validates and returns the dead-letter topic, creating it if necessary.
-func (w *Writer) ensureTopic(ctx context.Context, name string, mayCreate bool) (*metadata.Topic, error) {
+func (w *Writer) ensureTopic(ctx context.Context, group, name string, mayCreate bool) (*metadata.Topic, error) {
 	for created := false; ; created = true {
 		t := w.options.Image().Topics[name]
-		if err := validateDestination(name, t, mayCreate, w.options.Setting); err != nil {
+		if err := validateDestination(group, name, t, mayCreate, w.options.Setting); err != nil {
 			return nil, err
 		}
 

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"math"
 	"runtime"
 	"slices"
 	"strconv"
@@ -201,6 +202,9 @@ func TestWriterRetainsRecordsAfterFailure(t *testing.T) {
 		"does not begin": func(d *writerFixture) { d.settings[prefixSetting] = "dead." },
 		"is not enabled": func(d *writerFixture) { delete(d.image.Topics[target].Configs, topicSetting) },
 		"is compacted":   func(d *writerFixture) { d.image.Topics[target].Configs["cleanup.policy"] = "delete,compact" },
+		"no dead letter fits": func(d *writerFixture) {
+			d.image.Topics[target].Configs["max.message.bytes"] = "100"
+		},
 		"no quorum": func(d *writerFixture) {
 			d.configure(group, "", false)
 			d.w.options.SyncMetadata = func() error { return errors.New("no quorum") }
@@ -380,5 +384,35 @@ func TestHeadersAreBounded(t *testing.T) {
 	}
 	if string(found[1].Value) != "x" || len(found) != 1 || upto != 2 {
 		t.Errorf("got %d records and end offset %d, want 1 and 2", len(found), upto)
+	}
+}
+
+func TestCheckTopicRequiresSpaceForOneLetter(t *testing.T) {
+	d := newWriterFixture(t)
+	check := func(maxBytes int) *protocol.Error {
+		topic := &metadata.Topic{
+			Configs: map[string]string{topicSetting: "true", "max.message.bytes": strconv.Itoa(maxBytes)},
+		}
+		return validateDestination(group, target, topic, false, d.w.options.Setting)
+	}
+	size := func(b batchBuilder, l sharedelivery.DeadLetter) int {
+		b.add(l, l.First, batch.Record{})
+		return len(batch.Build(b.records))
+	}
+
+	smallest := size(batchBuilder{group: group, topic: "t"}, rejectedRange(0, 0))
+	if err := check(smallest); err != nil {
+		t.Errorf("a limit that fits the smallest dead letter: %v", err)
+	}
+	advised := sufficientLetterBytes(group)
+	if err := check(smallest - 1); err == nil || !strings.HasSuffix(err.Detail, fmt.Sprint("at least ", advised)) {
+		t.Errorf("got %v, want the advice to allow %d bytes", err, advised)
+	}
+
+	exhausted := rejectedRange(math.MaxInt64, math.MaxInt64)
+	exhausted.Rejected, exhausted.Count = false, math.MaxInt16
+	b := batchBuilder{group: group, topic: strings.Repeat("t", 249), partition: math.MaxInt32, countHops: true}
+	if largest := size(b, exhausted); largest > advised {
+		t.Errorf("a dead letter of %d bytes exceeds the advised %d", largest, advised)
 	}
 }

@@ -3,17 +3,22 @@ package console
 import (
 	"cmp"
 	"context"
+	"net/http"
 	"slices"
 	"sync"
 	"time"
 
+	"github.com/troupe-mq/troupe/actors/client/adminclient"
 	"github.com/troupe-mq/troupe/actors/client/evidence"
+	"github.com/troupe-mq/troupe/actors/monitoring/clusterhealth"
 	"github.com/troupe-mq/troupe/actors/monitoring/diagnosis"
 )
 
 // diagnoseGroup returns the causes of a group's lag. Each page refresh contributes one sample, and
 // the result is empty until the samples allow a conclusion.
-func (c *Console) diagnoseGroup(ctx context.Context, client *userClient, g *group) ([]diagnosis.Finding, error) {
+func (c *Console) diagnoseGroup(
+	ctx context.Context, r *http.Request, client *userClient, g *group,
+) ([]diagnosis.Finding, error) {
 	if err := cmp.Or(g.Err, g.CommittedErr, g.Committed.Error()); err != nil {
 		return nil, err
 	}
@@ -23,6 +28,12 @@ func (c *Console) diagnoseGroup(ctx context.Context, client *userClient, g *grou
 	evidence.SetLag(observed.Partitions, g.Partitions)
 	if err := evidence.LoadOffsets(ctx, client.Raw, observed.Partitions); err != nil {
 		return nil, err
+	}
+
+	// The problems name other groups, so they require permission to see the cluster status.
+	observed.Share = g.Type == adminclient.ShareGroup
+	if observed.Share && c.authorizeClusterSection(r) == nil {
+		clusterhealth.AddDeadLetterEvidence(&observed, c.options.Node.Health(ctx).Problems)
 	}
 
 	observed.History = c.groupSamples.add(groupViewer{user: client.owner, group: g.Name}, observed.Sample())

@@ -29,7 +29,7 @@ func TestGroupSampleCacheIsBounded(t *testing.T) {
 // A page with neither a finding nor a warning would suggest that the group is healthy.
 func TestDiagnoseGroupReportsMissingEvidence(t *testing.T) {
 	for _, g := range []adminclient.Group{{Err: context.DeadlineExceeded}, {CommittedErr: context.DeadlineExceeded}} {
-		_, got := new(Console).diagnoseGroup(t.Context(), &userClient{}, &group{Group: g})
+		_, got := new(Console).diagnoseGroup(t.Context(), nil, &userClient{}, &group{Group: g})
 
 		if want := context.DeadlineExceeded; !errors.Is(got, want) {
 			t.Errorf("%+v: got error %v, want %v", g, got, want)

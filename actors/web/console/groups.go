@@ -308,7 +308,7 @@ func (c *Console) groupPage(ctx context.Context, r *http.Request) (*pageData, er
 	view.Now = time.Now()
 	view.TimeLag = adminclient.MaxTimeLag(view.Rows, view.Now)
 
-	view.Findings, err = c.diagnoseGroup(ctx, client, g)
+	view.Findings, err = c.diagnoseGroup(ctx, r, client, g)
 	page.addWarning("cannot diagnose the group", err)
 	return page, nil
 }

@@ -41,8 +41,8 @@ type stallTracker struct {
 
 func (w activeWait) key() activeWait { w.detail = ""; return w }
 
-// update records the current waits. It returns the waits that newly exceed the stall threshold and
-// the stalls that have ended.
+// update records the current waits. It returns the waits that newly exceed the stall threshold or
+// must be logged again, and the stalls that have ended.
 func (t *stallTracker) update(now time.Time, found []activeWait) (started, ended []clusterhealth.Condition) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -68,7 +68,8 @@ func (t *stallTracker) update(now time.Time, found []activeWait) (started, ended
 	slices.SortStableFunc(t.stalls, func(a, b clusterhealth.Condition) int {
 		return cmp.Or(cmp.Compare(a.RaftGroup, b.RaftGroup), cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Phase, b.Phase))
 	})
-	return subtractStalls(t.stalls, before), subtractStalls(before, t.stalls)
+	started = append(subtractStalls(t.stalls, before), changedDeadLetterStalls(t.stalls, before)...)
+	return started, subtractStalls(before, t.stalls)
 }
 
 // subtractStalls returns the elements of all that are not in others. It runs in linear time,

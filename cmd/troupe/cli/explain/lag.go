@@ -49,6 +49,7 @@ func explainLag(
 	ctx context.Context, s *cli.Session, survey *clusterSurvey, name string, watch time.Duration,
 ) (*Explanation, error) {
 	var history []diagnosis.Sample
+	reloaded := false
 	for deadline := time.Now().Add(watch); ; {
 		g, lags, err := sampleGroup(ctx, s, name)
 		if err != nil {
@@ -56,10 +57,17 @@ func explainLag(
 		}
 		g.History = history
 
+		// A dead-letter failure is reported after a delay, so the first status may lack it.
+		hasFullWindow := len(history) > 0 && g.Time.Sub(history[0].Time) >= diagnosis.Window
+		if g.Share && hasFullWindow && !reloaded {
+			survey.reloadStatus(ctx)
+			reloaded = true
+		}
+		survey.addReportedCauses(&g)
+
 		// Reading a backlog is expensive, and affects the diagnosis only after a full window.
 		_, final := g.Diagnose()
 		expired := !g.Time.Before(deadline)
-		hasFullWindow := len(history) > 0 && g.Time.Sub(history[0].Time) >= diagnosis.Window
 		if final || expired || hasFullWindow {
 			groups.ResolveLag(ctx, s, lags, true)
 			evidence.SetLag(g.Partitions, lags)
@@ -93,6 +101,7 @@ func sampleGroup(
 	}
 
 	g := diagnosis.Group{Name: name, State: d.State, Members: len(d.Members), Time: time.Now()}
+	g.Share = d.Type == adminclient.ShareGroup
 	for _, m := range d.Members {
 		if m.Epoch != nil && *m.Epoch < *d.AssignmentEpoch {
 			g.Waiting = append(g.Waiting, groups.MemberLabels(m)...)

@@ -12,6 +12,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/monitoring/diagnosis"
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
 	"github.com/troupe-mq/troupe/protocol/adminapi"
+	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
 // StatusSource requests the cluster status with the connection settings of a command. The nodes
@@ -116,6 +117,18 @@ func (s *clusterSurvey) diagnose() []Cause {
 		}
 	}
 	return s.Diagnose()
+}
+
+// addReportedCauses adds the causes of lag that only the status reveals to g.
+func (s *clusterSurvey) addReportedCauses(g *diagnosis.Group) {
+	var problems []clusterhealth.Problem
+	for _, p := range s.status.Problems {
+		problems = append(problems, clusterhealth.Problem{
+			Kind: clusterhealth.Kind(p.Kind), Node: metadata.NodeID(p.Node), Partition: p.Partition,
+			MS: p.DurationMS, Reason: p.Reason,
+		})
+	}
+	clusterhealth.AddDeadLetterEvidence(g, problems)
 }
 
 // hasProblem reports whether the status lists a problem of the given kind for a node.

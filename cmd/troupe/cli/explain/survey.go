@@ -19,6 +19,8 @@ import (
 type clusterSurvey struct {
 	*evidence.Survey
 	status adminapi.ClusterStatus // zero if it is unavailable or unreliable
+
+	reloadStatus func(context.Context)
 }
 
 // runWithSurvey returns a cobra RunE function that surveys the cluster, calls explain with a
@@ -39,7 +41,11 @@ func runWithSurvey(
 
 			s.Client = observed.Client
 			s.Admin = adminclient.New(observed.Client)
-			survey := &clusterSurvey{Survey: observed, status: source.statusOf(ctx, c, observed.TroupeClusterID)}
+			survey := &clusterSurvey{Survey: observed}
+			survey.reloadStatus = func(ctx context.Context) {
+				survey.status = source.statusOf(ctx, c, observed.TroupeClusterID)
+			}
+			survey.reloadStatus(ctx)
 			return explain(ctx, s, survey, arg)
 		})(c, args)
 
