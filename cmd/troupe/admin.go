@@ -101,9 +101,17 @@ func (a *adminClient) requestStream(ctx context.Context, method, path string, q 
 // request returns a 200 response or an error. For cluster-wide operations, it tries the next address
 // if a node is unreachable or hung. It never repeats a mutating request that a node may have executed.
 func (a *adminClient) request(ctx context.Context, method, path string, q url.Values) (*http.Response, error) {
+	resp, _, err := a.requestFromAnyNode(ctx, method, path, q)
+	return resp, err
+}
+
+// requestFromAnyNode is like request, but also returns the node that responded.
+func (a *adminClient) requestFromAnyNode(
+	ctx context.Context, method, path string, q url.Values,
+) (*http.Response, *adminEndpoint, error) {
 	s, err := a.settings()
 	if err != nil {
-		return nil, runtimeError{err}
+		return nil, nil, runtimeError{err}
 	}
 
 	// Another node would answer a node-specific request, such as a readiness check, about itself.
@@ -111,6 +119,7 @@ func (a *adminClient) request(ctx context.Context, method, path string, q url.Va
 	if !clusterWide {
 		s.Addresses = s.Addresses[:1]
 	}
+	declaresNodesLost := path == "/admin/recover" || path == "/admin/replace"
 	if len(q) > 0 {
 		path += "?" + q.Encode()
 	}
@@ -119,20 +128,28 @@ func (a *adminClient) request(ctx context.Context, method, path string, q url.Va
 	for _, address := range responsiveFirst(ctx, s) {
 		e, err := newAdminEndpoint(s, address, cmp.Or(a.responseTimeout, defaultResponseTimeout))
 		if err != nil {
-			return nil, err
+			return nil, nil, err
 		}
 		e.body = a.body
 
-		resp, err := e.request(ctx, method, path)
+		// The check is repeated for each request, because a failover changes the node.
+		var resp *http.Response
+		if declaresNodesLost {
+			err = checkDetectsMismatches(ctx, e)
+		}
 		if err == nil {
-			return resp, nil
+			resp, err = e.request(ctx, method, path)
+		}
+
+		if err == nil {
+			return resp, e, nil
 		}
 		if ctx.Err() != nil || !canFailOver(method, err) {
-			return nil, runtimeError{err}
+			return nil, nil, runtimeError{err}
 		}
 		failures = append(failures, err)
 	}
-	return nil, runtimeError{errors.Join(failures...)}
+	return nil, nil, runtimeError{errors.Join(failures...)}
 }
 
 // canFailOver reports whether a failed request was never sent, or is a read that received no response.

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"crypto/x509"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -217,8 +218,11 @@ func pinnedTransport(peer netip.AddrPort, base *http.Transport) *http.Transport 
 
 func (e *adminEndpoint) transportError(err error) error {
 	remedy := cli.TLSRemedy(err)
-	if errors.Is(err, http.ErrSchemeMismatch) {
+	switch {
+	case errors.Is(err, http.ErrSchemeMismatch):
 		remedy = "set http.listen to an https:// address on the node, or use an http:// address without a login"
+	case errors.As(err, new(x509.UnknownAuthorityError)):
+		remedy = "set TROUPE_ADMIN_CA, or a profile's ssl.ca.location, to the cluster's CA certificate"
 	}
 
 	if remedy != "" {

@@ -7,7 +7,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -19,6 +21,7 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/broker/startup"
 	"github.com/troupe-mq/troupe/actors/security/authn"
+	"github.com/troupe-mq/troupe/actors/web/httpauth"
 	"github.com/troupe-mq/troupe/cmd/troupe/internal/config"
 	"github.com/troupe-mq/troupe/protocol/adminapi"
 	"github.com/troupe-mq/troupe/protocol/configdef"
@@ -46,10 +49,11 @@ func checkUpgrade(
 	contentsErr := listeners.Protection.CheckContents(func() (bool, error) {
 		return hasUsers(c.Context(), cfg, listeners.Anonymous)
 	})
-	configErr = invalidConfiguration(errors.Join(configErr, contentsErr))
+	configErr = invalidConfiguration(errors.Join(configErr, contentsErr, checkDataDir(cfg, address == "")))
 
 	peers := slices.DeleteFunc(cluster.Nodes, func(n adminapi.NodeVersion) bool { return n.ID == cfg.NodeID })
-	if err := cmp.Or(cluster.checkLevels(), checkPeers(peers, downtimeUpgradeSteps), checkRunning(peers)); err != nil {
+	err = cmp.Or(cluster.checkLevels(), checkPeers(peers, downtimeUpgradeSteps), cluster.checkRunning(peers))
+	if err != nil {
 		return errors.Join(configErr, runtimeError{err})
 	}
 	if configErr != nil {
@@ -60,8 +64,33 @@ func checkUpgrade(
 	return nil
 }
 
-// checkRunning returns an error if a node is down, because its version is then unknown.
-func checkRunning(nodes []adminapi.NodeVersion) error {
+// checkDataDir returns an error if data.dir is evidently not the node's directory. The locked store
+// hides its node ID, but the token file names the HTTP address of its node. isServing is set if a
+// node has responded at http.listen.
+func checkDataDir(cfg *config.Config, isServing bool) error {
+	if startup.IsNewDataDir(cfg.DataDir) {
+		return fmt.Errorf("data.dir: %s contains no store, so node %d would restart without its data: check the "+
+			"setting, and the working directory if the path is relative", cfg.DataDir, cfg.NodeID)
+	}
+
+	token, _ := os.ReadFile(filepath.Join(cfg.DataDir, httpauth.LocalTokenFile)) // The file is optional.
+	_, owner, _ := strings.Cut(strings.TrimSpace(string(token)), "@")
+	_, ownerPort, _ := net.SplitHostPort(owner)
+	_, port, _ := net.SplitHostPort(startup.LocalAddress(cfg.HTTPListen))
+	if isServing && ownerPort != "" && port != "" && ownerPort != port {
+		return fmt.Errorf("data.dir: %s belongs to the node with HTTP port %s, but node %d has port %s: check the "+
+			"setting", cfg.DataDir, ownerPort, cfg.NodeID, port)
+	}
+	return nil
+}
+
+// checkRunning returns an error if a node is or may be down, because its version is then unknown.
+func (c runningCluster) checkRunning(nodes []adminapi.NodeVersion) error {
+	if c.unlistedErr != nil {
+		return fmt.Errorf("cannot check the other nodes without the cluster status; set TROUPE_ADMIN_TOKEN, or use "+
+			"a profile that may read it: %w", c.unlistedErr)
+	}
+
 	var down []string
 	for _, n := range nodes {
 		if n.MaxPeerProtocol == 0 {
@@ -69,11 +98,16 @@ func checkRunning(nodes []adminapi.NodeVersion) error {
 		}
 	}
 
-	if down == nil {
+	names := strings.Join(down, ", ")
+	switch {
+	case down == nil:
 		return nil
+	case c.generation == generationProtocol3:
+		return fmt.Errorf("cannot check the version of %s, because %s. A rolling upgrade from its build is not "+
+			"possible. Instead, stop all nodes together, which preserves their data: %s",
+			names, mistakesUpgradeForOutage, downtimeUpgradeSteps)
 	}
-	return fmt.Errorf("cannot check the version of %s: start every node, then repeat the check",
-		strings.Join(down, ", "))
+	return fmt.Errorf("cannot check the version of %s: start every node, then repeat the check", names)
 }
 
 // queryCluster uses the credentials of the other admin commands, or the node's admin token.

@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"slices"
@@ -19,6 +20,7 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/broker"
 	"github.com/troupe-mq/troupe/actors/transport"
+	"github.com/troupe-mq/troupe/actors/web/httpauth"
 	"github.com/troupe-mq/troupe/cmd/troupe/internal/kubernetes"
 	"github.com/troupe-mq/troupe/protocol/adminapi"
 	"github.com/troupe-mq/troupe/raft/metadata"
@@ -59,17 +61,20 @@ func versionRoutes(level int16, protocols ...int) map[string]any {
 // runCheckUpgrade returns the output of the check for node 0, followed by its error.
 func runCheckUpgrade(t *testing.T, routes map[string]any, args ...string) (output string, code int) {
 	t.Helper()
-	c, out := rootCommand(), &strings.Builder{}
-	c.SetOut(out)
-	c.SetErr(out)
-	ran, err := run(c, append([]string{
-		"server", "--check-upgrade", "--node.id=0", "--data.dir=" + t.TempDir(),
+	return runWithOutput(append([]string{
+		"server", "--check-upgrade", "--node.id=0", "--data.dir=" + usedDataDir(t),
 		"--listeners=PLAINTEXT://localhost:9092", "--address=" + serveRoutes(t, routes),
-	}, args...))
-	if err != nil {
-		return out.String() + err.Error(), exitCode(ran, err)
+	}, args...)...)
+}
+
+// usedDataDir returns a data directory that appears to have a store.
+func usedDataDir(t *testing.T) string {
+	t.Helper()
+	dir := t.TempDir()
+	if err := os.Mkdir(filepath.Join(dir, "store"), 0o700); err != nil {
+		t.Fatal(err)
 	}
-	return out.String(), 0
+	return dir
 }
 
 var oldStatus = adminapi.ClusterStatus{Nodes: []adminapi.NodeHealth{
@@ -94,6 +99,16 @@ func TestCheckUpgradeAndHookRejectIncompatibleCluster(t *testing.T) {
 		"other HTTP server": {want: "not the HTTP address of a Troupe node"},
 		"previous release": {
 			routes: map[string]any{"/readyz": "", "/debug/progress": nil, "/admin/status": oldStatus},
+		},
+		"previous release without credentials": {
+			routes: map[string]any{"/readyz": "", "/debug/progress": nil, "/admin/status": nil},
+			want:   "cannot check the other nodes", hookAllows: true,
+		},
+		"protocol 3 beside upgraded nodes": {
+			routes: map[string]any{"/readyz": "", "/admin/status": adminapi.ClusterStatus{
+				Nodes: []adminapi.NodeHealth{{ID: 0, Up: true}, {ID: 1}, {ID: 2}},
+			}},
+			replicas: 1, want: "reports upgraded nodes as down", hookAllows: true,
 		},
 		"protocol 3": {
 			routes: map[string]any{"/readyz": "", "/admin/status": oldStatus},
@@ -191,10 +206,7 @@ func TestCheckUpgradeRejectsOpenListenerOnDirectoryWithUsers(t *testing.T) {
 
 	address := b.Addresses().Kafka[0].Listen
 	_, port, _ := net.SplitHostPort(address)
-	dir := t.TempDir()
-	if err := os.Mkdir(filepath.Join(dir, "store"), 0o700); err != nil {
-		t.Fatal(err)
-	}
+	dir := usedDataDir(t)
 
 	check := func(args ...string) (string, int) {
 		return runCheckUpgrade(t, versionRoutes(1, 4), append(args, "--data.dir="+dir, "--listeners=PLAINTEXT://:"+port,
@@ -232,5 +244,35 @@ func TestCheckUpgradeRejectsCRLInCollectorCA(t *testing.T) {
 	output, code := runCheckUpgrade(t, versionRoutes(1, 4), "--otlp.endpoint=https://localhost:1")
 	if code != exitConfig || !strings.Contains(output, "certificate revocation list") {
 		t.Errorf("got exit code %d and %q, want a rejection", code, output)
+	}
+}
+
+func TestCheckUpgradeRejectsWrongDataDir(t *testing.T) {
+	routes := versionRoutes(1, 4)
+	output, code := runCheckUpgrade(t, routes, "--data.dir="+filepath.Join(t.TempDir(), "missing"))
+	if code != exitConfig || !strings.Contains(output, "contains no store") {
+		t.Errorf("got exit code %d and %q, want a rejection of the missing directory", code, output)
+	}
+
+	own := strings.TrimPrefix(serveRoutes(t, routes), "http://")
+	for owner, want := range map[string]string{own: "can join", "127.0.0.1:1": "belongs to the node with HTTP port 1,"} {
+		dir := usedDataDir(t)
+		if _, err := httpauth.WriteLocalToken(dir, net.TCPAddrFromAddrPort(netip.MustParseAddrPort(owner))); err != nil {
+			t.Fatal(err)
+		}
+
+		output, _ := runCheckUpgrade(t, routes, "--data.dir="+dir, "--http.listen="+own, "--address=")
+		if !strings.Contains(output, want) {
+			t.Errorf("with the token of %s: got %q, want %q", owner, output, want)
+		}
+	}
+}
+
+func TestCheckUpgradeNamesCAVariable(t *testing.T) {
+	s := httptest.NewTLSServer(nil)
+	defer s.Close()
+
+	if output, _ := runCheckUpgrade(t, nil, "--address="+s.URL); !strings.Contains(output, "set TROUPE_ADMIN_CA") {
+		t.Errorf("got %q, want the remedy TROUPE_ADMIN_CA", output)
 	}
 }

@@ -1,15 +1,12 @@
 package main
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
 
 	"github.com/spf13/cobra"
-
-	"github.com/troupe-mq/troupe/protocol/adminapi"
 )
 
 func clusterCommand() *cobra.Command {
@@ -37,20 +34,16 @@ func statusCommand(a *adminClient) *cobra.Command {
 		Long: `Show cluster health. Exit with code 1 if the cluster is not healthy.
 Also warn about advertised Kafka addresses that do not respond to this machine. They do not affect the exit code.`,
 		RunE: func(c *cobra.Command, _ []string) error {
-			var raw json.RawMessage
-			if err := a.requestJSON(c.Context(), http.MethodGet, "/admin/status", nil, &raw); err != nil {
+			status, err := a.fetchStatus(c.Context())
+			if err != nil {
 				return err
-			}
-			var status adminapi.ClusterStatus
-			if err := json.Unmarshal(raw, &status); err != nil {
-				return runtimeError{err}
 			}
 
 			unreachable := findUnreachableAddresses(c.Context(), status.Nodes, listenerProbeTimeout)
 			if !asJSON {
-				printStatus(c.OutOrStdout(), status)
+				printStatus(c.OutOrStdout(), status.ClusterStatus)
 				printUnreachableAddresses(c.OutOrStdout(), unreachable)
-			} else if err := printStatusJSON(c.OutOrStdout(), raw, unreachable); err != nil {
+			} else if err := printStatusJSON(c.OutOrStdout(), status.raw, unreachable); err != nil {
 				return runtimeError{err}
 			}
 

@@ -24,6 +24,23 @@ const (
 	generationCurrent                     // has /version
 )
 
+// probeGeneration returns the generation of a node. It needs no credentials.
+func probeGeneration(ctx context.Context, e *adminEndpoint) (generation, error) {
+	for _, marker := range []struct {
+		path       string
+		generation generation
+	}{
+		{"/version", generationCurrent}, {"/debug/progress", generationProtocol4}, {"/readyz", generationProtocol3},
+	} {
+		if found, err := e.servesPath(ctx, marker.path); found || err != nil {
+			return marker.generation, err
+		}
+	}
+	return 0, fmt.Errorf("%s is %w", e.url.Redacted(), errNotTroupe)
+}
+
+var errNotTroupe = errors.New("not the HTTP address of a Troupe node")
+
 // unknownNode is the ID of a node that has not revealed it.
 const unknownNode = -1
 
@@ -31,6 +48,8 @@ const unknownNode = -1
 type runningCluster struct {
 	adminapi.Versions
 	generation generation // of the node that responded
+	// unlistedErr is the reason why Nodes contains only the responding node, as unknownNode.
+	unlistedErr error
 }
 
 // fetchRunningCluster queries one node. It needs credentials only to name the nodes of a build
@@ -42,25 +61,20 @@ func fetchRunningCluster(ctx context.Context, e *adminEndpoint) (runningCluster,
 		return c, err
 	}
 
-	if hasProbes, err := e.servesPath(ctx, "/readyz"); !hasProbes {
-		return c, cmp.Or(err, fmt.Errorf("%s is not the HTTP address of a Troupe node", e.url.Redacted()))
-	}
-	hasProgress, err := e.servesPath(ctx, "/debug/progress")
-	if err != nil {
+	if c.generation, err = probeGeneration(ctx, e); err != nil {
 		return c, err
 	}
 
 	// These builds have one protocol and one feature level, which all connected nodes share.
-	protocol := 3
-	c.generation = generationProtocol3
-	if hasProgress {
-		protocol = 4
-		c.generation = generationProtocol4
+	protocol := 4
+	if c.generation == generationProtocol3 {
+		protocol = 3
 	}
 	c.Features = map[string]int16{metadata.ClusterVersion: 1}
 
 	var status adminapi.ClusterStatus
 	if err := e.getJSON(ctx, "/admin/status", &status); err != nil || len(status.Nodes) == 0 {
+		c.unlistedErr = cmp.Or(err, errors.New("the node has no cluster metadata"))
 		status.Nodes = []adminapi.NodeHealth{{ID: unknownNode, Up: true}}
 	}
 	for _, n := range status.Nodes {

@@ -22,10 +22,36 @@ import (
 )
 
 // fetchClusterStatus is the explain.StatusSource of this binary.
-func fetchClusterStatus(ctx context.Context, c *cobra.Command) (status adminapi.ClusterStatus, err error) {
+func fetchClusterStatus(ctx context.Context, c *cobra.Command) (adminapi.ClusterStatus, error) {
 	a := &adminClient{command: c, caFile: os.Getenv("TROUPE_ADMIN_CA")}
-	err = a.requestJSON(ctx, http.MethodGet, "/admin/status", nil, &status)
-	return status, err
+	status, err := a.fetchStatus(ctx)
+	return status.ClusterStatus, err
+}
+
+// statusResponse is the response of GET /admin/status.
+type statusResponse struct {
+	adminapi.ClusterStatus
+	raw json.RawMessage // includes the fields that only a newer node knows
+}
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (r *statusResponse) UnmarshalJSON(body []byte) error {
+	r.raw = slices.Clone(body)
+	return json.Unmarshal(body, &r.ClusterStatus)
+}
+
+// fetchStatus returns the cluster status. It does not trust an incompatible node's report that
+// another node is down.
+func (a *adminClient) fetchStatus(ctx context.Context) (status statusResponse, err error) {
+	resp, e, err := a.requestFromAnyNode(ctx, http.MethodGet, "/admin/status", nil)
+	if err != nil {
+		return status, err
+	}
+	defer resp.Body.Close()
+	if err := json.NewDecoder(resp.Body).Decode(&status); err != nil {
+		return status, runtimeError{err}
+	}
+	return verifyOutages(ctx, e, status)
 }
 
 // printStatus prints a summary of cluster health.

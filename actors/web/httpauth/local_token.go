@@ -21,7 +21,7 @@ import (
 //
 //	troupe-local-RANDOM@127.0.0.1:9094
 //
-// Only ReadLocalToken parses it; clients send the whole string.
+// Only ReadLocalToken and the upgrade check parse it; clients send the whole string.
 type LocalToken struct {
 	File  string // absolute path, readable only by the node's user
 	token string

@@ -220,7 +220,7 @@ func TestPlanRecoveryRejectsPeerWithBlankMetadata(t *testing.T) {
 	}
 }
 
-func TestPlanRecoveryRejectsIncompatibleNode(t *testing.T) {
+func TestRecoveryAndReplacementRejectIncompatibleNode(t *testing.T) {
 	l := &fakeSurvivors{
 		local: onlyMeta(1, 1),
 		peers: []transport.PeerStats{{Peer: 3, Version: transport.Version{MinProtocol: 3, MaxProtocol: 3}}},
@@ -230,9 +230,13 @@ func TestPlanRecoveryRejectsIncompatibleNode(t *testing.T) {
 	})
 	registerNodes(t, nodeCtx)
 
-	_, err := New(nodeCtx, Options{ReplicaMgr: l}).PlanRecovery(t.Context(), []metadata.NodeID{2, 3})
-	if err == nil || !strings.Contains(err.Error(), "node 3 is not lost") {
-		t.Errorf("got %v, want a rejection of node 3", err)
+	ctl := New(nodeCtx, Options{ReplicaMgr: l})
+	_, recoverErr := ctl.PlanRecovery(t.Context(), []metadata.NodeID{2, 3})
+	_, replaceErr := ctl.PlanReplacement(t.Context(), 3)
+	for _, err := range []error{recoverErr, replaceErr} {
+		if err == nil || !strings.Contains(err.Error(), "node 3 is not lost") {
+			t.Errorf("got %v, want a rejection of node 3", err)
+		}
 	}
 }
 

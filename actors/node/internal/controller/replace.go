@@ -32,6 +32,10 @@ type ReplaceRequest struct {
 // PlanReplacement returns the effects of declaring a node's disk lost, without applying them. It
 // fails if the node is running with that disk. Like the replacement, it requires a metadata quorum.
 func (ctl *Controller) PlanReplacement(ctx context.Context, id metadata.NodeID) (Replacement, error) {
+	if err := ctl.checkNotIncompatible([]metadata.NodeID{id}); err != nil {
+		return Replacement{}, err
+	}
+
 	// An empty plan needs no confirmation. A lagging image could omit a partition that depends on
 	// the disk, such as a new topic or one whose other disk has just been declared lost.
 	if err := ctl.Metadata.Sync(); err != nil {

@@ -48,8 +48,12 @@ func (source StatusSource) statusOf(ctx context.Context, c *cobra.Command, clust
 	// may be isolated, which only the survey can detect.
 	status := source.request(ctx, c)
 	lacksQuorum := diagnosis.Has(CausesOf(status.Findings), diagnosis.QuorumLost, diagnosis.QuorumUnreachable)
-	if status.ClusterID != clusterID || lacksQuorum {
+	switch {
+	case status.ClusterID != clusterID:
 		return adminapi.ClusterStatus{}
+	case lacksQuorum:
+		isDiagnosis := func(f adminapi.Finding) bool { return !isUnverifiedOutage(f) }
+		return adminapi.ClusterStatus{Findings: slices.DeleteFunc(status.Findings, isDiagnosis)}
 	}
 	return status
 }
@@ -94,7 +98,7 @@ func (s *clusterSurvey) rejectsClients(node int32) bool {
 // status supplies that evidence.
 func (s *clusterSurvey) diagnose() []Cause {
 	for i, n := range s.Nodes {
-		s.Nodes[i].Incompatible = s.hasProblem(n.ID, clusterhealth.Incompatible)
+		s.Nodes[i].Incompatible = s.isIncompatible(n.ID)
 		if s.hasEmptyDisk(n) {
 			s.Nodes[i].Connected = false
 			s.Nodes[i].EmptyDisk = true
@@ -172,7 +176,9 @@ func (s *clusterSurvey) mergeCauses(observed []Cause, nodes []int32, isRelevant 
 	observed = relevantTo(observed, nodes...)
 
 	// A problem that a node reports has a finding whose code is its kind.
-	rootKinds := map[diagnosis.Code]bool{}
+	rootKinds := map[diagnosis.Code]bool{
+		diagnosis.Code(clusterhealth.Incompatible): slices.ContainsFunc(nodes, s.isIncompatible),
+	}
 	for _, p := range s.status.Problems {
 		if isRelevant(p) && p.RootCauseIndex >= 0 && p.RootCauseIndex < len(s.status.Problems) {
 			rootKinds[diagnosis.Code(s.status.Problems[p.RootCauseIndex].Kind)] = true
@@ -187,7 +193,7 @@ func (s *clusterSurvey) mergeCauses(observed []Cause, nodes []int32, isRelevant 
 		return f.Nodes == nil && !rootKinds[f.Code]
 	})
 
-	return append(known, slices.DeleteFunc(observed, func(f Cause) bool {
+	return s.withSafeRemedies(append(known, slices.DeleteFunc(observed, func(f Cause) bool {
 		switch f.Code {
 		case diagnosis.ListenerUnreachable:
 			return s.rejectsClients(f.Nodes[0])
@@ -195,7 +201,7 @@ func (s *clusterSurvey) mergeCauses(observed []Cause, nodes []int32, isRelevant 
 			return isCovered(f, known, diagnosis.ReplicaLagging, diagnosis.BacklogGrowing, diagnosis.RecoveryStalled)
 		}
 		return isCovered(f, known, f.Code)
-	})...)
+	})...))
 }
 
 // isCovered reports whether f is specific to nodes, each of which has a finding in others with one

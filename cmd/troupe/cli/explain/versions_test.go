@@ -1,0 +1,48 @@
+package explain
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/troupe-mq/troupe/actors/monitoring/diagnosis"
+	"github.com/troupe-mq/troupe/protocol/adminapi"
+)
+
+// The upgraded node 3 supplies the status, while the survey's observer considers it down.
+func TestNodeThatReportsMismatchIsNotDown(t *testing.T) {
+	s := newSurvey()
+	s.Nodes[2] = diagnosis.Node{ID: 3, ProbeError: "timeout"}
+	s.status = adminapi.ClusterStatus{
+		Nodes: []adminapi.NodeHealth{{ID: 1}, {ID: 2}, {ID: 3, Up: true}},
+		Problems: []adminapi.Problem{
+			{Kind: "incompatible-version", Node: 1}, {Kind: "incompatible-version", Node: 2, RootCauseIndex: 1},
+		},
+		Findings: []adminapi.Finding{{Code: "incompatible-version"}},
+	}
+
+	causes := s.causesOfNode(s.diagnose(), 3)
+
+	if len(causes) != 1 || causes[0].Code != "incompatible-version" {
+		t.Errorf("got %+v, want only the mismatch", causes)
+	}
+}
+
+func TestUnverifiedOutageHasNoDestructiveRemedy(t *testing.T) {
+	for code, down := range map[diagnosis.Code][]int32{diagnosis.NodeDown: {3}, diagnosis.QuorumLost: {2, 3}} {
+		s := newSurvey()
+		s.Voters = s.nodeIDs()
+		for _, id := range down {
+			s.Nodes[id-1] = diagnosis.Node{ID: id, Refused: true}
+		}
+		status := adminapi.ClusterStatus{ClusterID: "c", Findings: []adminapi.Finding{{Code: string(code)}}}
+		MarkOutagesUnverified(&status, down, "an old build")
+		s.status = fixedStatus(status).statusOf(t.Context(), nil, "c")
+
+		got := fmt.Sprint(s.causesOfNode(s.diagnose(), 3))
+
+		if !strings.Contains(got, "an old build") || !strings.Contains(got, string(code)) || declaresNodesLost(got) {
+			t.Errorf("got %s, want %s with the note, and no recovery or replacement", got, code)
+		}
+	}
+}
