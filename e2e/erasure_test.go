@@ -67,9 +67,11 @@ func testErasure(t *testing.T, extents bool, limit time.Duration) {
 	for _, topic := range []string{"deleted", "compacted", "trimmed", "expired"} {
 		c.WaitReplicas(topic, 0, int64(len(produceMarked(t, cl, topic, erasedMarker))))
 		for _, size := range []string{"small", "bulk"} {
-			if text := erasedMarker + topic + "-" + size; len(searchFiles(t, c.Node(1).Data(), text)) == 0 {
-				t.Fatalf("invalid test setup: %s is not found before its deletion", text)
-			}
+			// A search misses a record that is flushed from the WAL to a file that it has passed.
+			text := erasedMarker + topic + "-" + size
+			polltest.Until(t, text+" is found before its deletion", func() bool {
+				return len(searchFiles(t, c.Node(1).Data(), text)) > 0
+			})
 		}
 	}
 
