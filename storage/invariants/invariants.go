@@ -2,7 +2,7 @@ package invariants
 
 import (
 	"fmt"
-	"testing"
+	"testing" //nolint:depguard // only for Testing, which registers no flags
 )
 
 var enabled = raceBuild || testing.Testing()

@@ -147,6 +147,6 @@ func (p Protection) errExposed(reason string) error {
 		"authorizer on externally reachable %s. To start the node, do one of the following:\n"+
 		"  - Pass the node's usual configuration. Check that its file is mounted.\n"+
 		"  - Allow unauthenticated access to all data: set security.insecure to true (TROUPE_SECURITY_INSECURE=true, "+
-		"or Config.Insecure in an embedded broker).",
+		"or Config.Insecure in an embedded broker)",
 		p.dir, reason, strings.Join(p.open, " and "))
 }
