@@ -49,6 +49,7 @@ var otherTests = []string{
 	"TestClients", "TestLogins", "TestScenarios", "TestExamples", "TestClientTableUpToDate",
 	"TestKafkaMigration", "TestKafkaMigrationInStages", "TestKafkaMigrationUnderLoad", "TestRecoveryMatrix",
 	"TestMigrationFromKarapace", "TestSchemaRoundTrip", "TestSerializers", "TestContinuity",
+	"TestManyProducersKeepOrder",
 }
 
 // TestClientTableUpToDate compares docs/reference/compatibility.md with the test definitions. The
