@@ -27,17 +27,18 @@ type Config struct {
 	Listeners []Listener
 	// Control and Bulk are the endpoints for other nodes: for Raft control messages and for log data.
 	Control, Bulk Endpoint
-	// Insecure allows externally reachable listeners without authentication, like security.insecure.
-	// Otherwise, Start rejects them if DataDir is new or would lose its protection, and logs a warning in
-	// other cases. Control and Bulk are never authenticated: any host that connects to them can read and
-	// modify all data.
+	// Insecure allows externally reachable listeners without authentication, like
+	// security.insecure. Otherwise, Start rejects them if DataDir is new or would lose its
+	// protection, and logs a warning in other cases. Control and Bulk are never authenticated: any
+	// host that connects to them can read and modify all data.
 	Insecure bool
 	// AllowAnonymousPeers lets other nodes join a single node with authentication or ACLs, like
 	// peer.allow.anonymous. Otherwise, such a node rejects connections to Control and Bulk.
 	AllowAnonymousPeers bool
-	// Peers are the initial members of the cluster by node ID, including this node. If Peers and Join
-	// are empty, the broker forms a single-node cluster. If Control has a fixed port, a broker listens for
-	// 2.5 seconds before it forms a cluster, and fails if another cluster calls it as a member.
+	// Peers are the initial members of the cluster by node ID, including this node. If Peers and
+	// Join are empty, the broker forms a single-node cluster. If Control has a fixed port, a broker
+	// listens for 2.5 seconds before it forms a cluster, and fails if another cluster calls it as a
+	// member.
 	Peers map[int32]Peer
 	// DisableBootstrap makes the node fail instead of forming a new cluster.
 	DisableBootstrap bool
@@ -184,8 +185,8 @@ func newBroker(c Config) (*Broker, error) {
 	return b, nil
 }
 
-// hasFixedPort reports whether a listen address is the same in every run. Otherwise, no other node can
-// know it in advance.
+// hasFixedPort reports whether a listen address is the same in every run. Otherwise, no other node
+// can know it in advance.
 func hasFixedPort(address string) bool {
 	_, port, err := net.SplitHostPort(address)
 	return err == nil && port != "0"

@@ -15,8 +15,8 @@ import (
 	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
-// postLocally sends a POST request as a local proxy without forwarding headers would, and returns the
-// status.
+// postLocally sends a POST request as a local proxy without forwarding headers would, and returns
+// the status.
 func postLocally(t *testing.T, b *broker.Broker, user, password, path string) int {
 	t.Helper()
 	status, _ := getWithRequest(t, b, path, func(r *http.Request) {
