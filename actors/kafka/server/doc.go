@@ -71,9 +71,9 @@
 //     (TestUnsentResponseRetainsRequestMemory, TestQueuedResponsesRetainOnlyTheirOwnMemory).
 //     Its request is overtaken and disconnected like a slow upload, because it would otherwise block
 //     requests for as long as its client reads (TestSlowReaderClosedAfterBlockingRequests).
-//   - Above 1/8 of the budget, the pacer limits a response to one second of its client's reading.
-//     Otherwise, a few slow readers hold the whole budget (TestResponseSizeFollowsReadRate).
-//   - Above half of the budget, writes time out sooner. Otherwise, stalled readers hold their
+//   - Above 1/8 of the response budget, the pacer limits a fetch to one second of its client's
+//     reading. Otherwise, a few slow readers hold all of it (TestResponseSizeFollowsReadRate).
+//   - Above half of that budget, writes time out sooner. Otherwise, stalled readers hold their
 //     grants six times as long (TestResponseTimeoutDependsOnRate).
 //
 // # Rules for connections and a busy node
