@@ -30,9 +30,11 @@ func (r *Replica) assertStreams() {
 func (s *appendStream) assertState(last uint64) {
 	p := &s.progress
 
-	// The follower determines Match, so a value beyond the log is not this stream's fault.
+	// The follower determines Match, which exceeds the log if the leader's disk was rolled back. An
+	// offer then moves the sent position back into the log.
+	isAhead := p.Match > last
 	switch {
-	case s.sent.Index < p.Match || s.sent.Index > max(last, p.Match):
+	case (s.sent.Index < p.Match && !isAhead) || s.sent.Index > max(last, p.Match):
 		invariants.Failf("append stream to %d has sent index %d, want %d to %d", s.to, s.sent.Index, p.Match, last)
 	case s.offerID != 0 && p.State != tracker.StateSnapshot:
 		invariants.Failf("append stream to %d has an offer in %s", s.to, p.State)
