@@ -16,10 +16,13 @@ import (
 var pingRPC = rpc.Method[rpc.Empty, rpc.Empty]{Name: "ping"}
 
 const (
-	// maxConfirmationWait limits the delay that a silent or distant node causes. It covers the time
-	// between a client's and a peer's detection of a closed connection, which is about 10 ms.
-	maxConfirmationWait = 20 * time.Millisecond
-	pingTimeout         = time.Second
+	// maxConfirmationWait exceeds the time between a client's and a peer's detection of a closed
+	// connection. That is usually about 10 ms, but longer on a busy machine.
+	maxConfirmationWait = 100 * time.Millisecond
+	// maxDistantWait replaces it for a node whose last ping took longer. Otherwise, every Metadata
+	// request would pay for the round trip.
+	maxDistantWait = 20 * time.Millisecond
+	pingTimeout    = time.Second
 )
 
 // RemoteLeaders returns the other nodes that lead any of the Raft groups and are considered alive.
@@ -35,13 +38,15 @@ func (mgr *Manager) RemoteLeaders(raftGroups iter.Seq[storage.RaftGroupID]) (nod
 }
 
 // ConfirmAlive blocks until each node has responded to a ping that was sent after the call, or is
-// known to be down. It returns earlier if maxConfirmationWait passes or the node stops.
+// known to be down. It returns earlier if the time limit passes or the node stops.
 //
 // A client can notice a crash a few milliseconds before this node does. Its Metadata request would
 // then return the dead leader, and use up the client's refresh (ADR 38).
 func (mgr *Manager) ConfirmAlive(nodes []metadata.NodeID) {
-	ctx, cancel := mgr.nodeCtx.Timeout(mgr.nodeCtx.Context, maxConfirmationWait)
-	defer cancel()
+	short, cancelShort := mgr.nodeCtx.Timeout(mgr.nodeCtx.Context, maxDistantWait)
+	defer cancelShort()
+	long, cancelLong := mgr.nodeCtx.Timeout(mgr.nodeCtx.Context, maxConfirmationWait)
+	defer cancelLong()
 
 	responses := make([]<-chan struct{}, len(nodes))
 	for i, node := range nodes {
@@ -49,21 +54,26 @@ func (mgr *Manager) ConfirmAlive(nodes []metadata.NodeID) {
 	}
 
 	for i, node := range nodes {
-		mgr.awaitResponseOrFailure(ctx, node, responses[i])
+		// The distance is checked afterward, because a ping that fails meanwhile clears it.
+		settled := mgr.awaitResponseOrFailure(short, node, responses[i])
+		if !settled && !mgr.pings.isDistant(node) {
+			mgr.awaitResponseOrFailure(long, node, responses[i])
+		}
 	}
 }
 
-func (mgr *Manager) awaitResponseOrFailure(ctx context.Context, node metadata.NodeID, responded <-chan struct{}) {
+// awaitResponseOrFailure returns false if ctx ends first.
+func (mgr *Manager) awaitResponseOrFailure(ctx context.Context, node metadata.NodeID, responded <-chan struct{}) bool {
 	for {
 		// Subscribe before the check, or a change in between would be missed.
 		changed := mgr.Updates().Changed()
 		if !mgr.nodeCtx.Alive(node) {
-			return
+			return true
 		}
 
-		const onChange = 0
-		if mgr.nodeCtx.Wait(maxConfirmationWait, changed, responded, ctx.Done()) != onChange {
-			return
+		const onChange, onResponse = 0, 1
+		if event := mgr.nodeCtx.Wait(maxConfirmationWait, changed, responded, ctx.Done()); event != onChange {
+			return event == onResponse
 		}
 	}
 }
@@ -81,9 +91,11 @@ func (mgr *Manager) requestPing(node metadata.NodeID) <-chan struct{} {
 // sendPings pings a node until no caller waits.
 func (mgr *Manager) sendPings(node metadata.NodeID) {
 	for responded := mgr.pings.take(node); responded != nil; responded = mgr.pings.take(node) {
+		start := mgr.nodeCtx.Now()
 		ctx, cancel := mgr.nodeCtx.Timeout(mgr.nodeCtx.Context, pingTimeout)
 		_, err := pingRPC.Call(ctx, mgr.nodeCtx.Transport, node, rpc.Empty{})
 		cancel()
+		mgr.pings.setDistant(node, mgr.nodeCtx.Now().Sub(start) > maxDistantWait)
 
 		// The RPC fails before the node counts as down, so the callers must continue to wait.
 		if err == nil {
@@ -99,6 +111,21 @@ type pingQueue struct {
 	// next has a key for each node whose sendPings is running. The value is nil until a caller
 	// requests another ping.
 	next map[metadata.NodeID]chan struct{}
+	// distant is set for each node whose last ping took longer than maxDistantWait.
+	distant map[metadata.NodeID]bool
+}
+
+func (q *pingQueue) isDistant(node metadata.NodeID) bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return q.distant[node]
+}
+
+// setDistant must follow a call of join.
+func (q *pingQueue) setDistant(node metadata.NodeID, distant bool) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.distant[node] = distant
 }
 
 // join returns the next ping of a node. If isFirst is true, the caller must start sendPings.
@@ -108,6 +135,7 @@ func (q *pingQueue) join(node metadata.NodeID) (responded chan struct{}, isFirst
 
 	if q.next == nil {
 		q.next = make(map[metadata.NodeID]chan struct{})
+		q.distant = make(map[metadata.NodeID]bool)
 	}
 
 	responded, isRunning := q.next[node]

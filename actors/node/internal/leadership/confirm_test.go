@@ -52,7 +52,6 @@ func TestConfirmAliveWaitsForResponseOrFailure(t *testing.T) {
 		want       time.Duration
 	}{
 		{name: "running node", roundTrip: 2 * time.Millisecond, want: 2 * time.Millisecond},
-		{name: "distant node", roundTrip: 70 * time.Millisecond, want: 20 * time.Millisecond},
 		{name: "silent node", roundTrip: time.Hour, want: maxConfirmationWait},
 		{
 			name:       "crashed node",
@@ -60,6 +59,13 @@ func TestConfirmAliveWaitsForResponseOrFailure(t *testing.T) {
 			err:        errors.New("connection lost"),
 			detectedAt: 10 * time.Millisecond,
 			want:       10 * time.Millisecond,
+		},
+		{
+			name:       "crash that a busy node detects late",
+			roundTrip:  time.Millisecond,
+			err:        errors.New("connection lost"),
+			detectedAt: 60 * time.Millisecond,
+			want:       60 * time.Millisecond,
 		},
 	}
 
@@ -83,6 +89,22 @@ func TestConfirmAliveWaitsForResponseOrFailure(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestConfirmAliveDoesNotAwaitDistantNode(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		mgr := newPingingManager(t, &pingTransport{roundTrip: 70 * time.Millisecond})
+		mgr.ConfirmAlive([]metadata.NodeID{2}) // measures the distance
+
+		for range 5 {
+			start := time.Now()
+			mgr.ConfirmAlive([]metadata.NodeID{2})
+
+			if got, want := time.Since(start), 20*time.Millisecond; got != want {
+				t.Errorf("waited for %v, want %v", got, want)
+			}
+		}
+	})
 }
 
 // The ping in flight proves nothing to a later caller, because its node may have crashed since.
