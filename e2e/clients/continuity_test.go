@@ -30,9 +30,10 @@ const (
 	offsetsTopic     = "__consumer_offsets"
 
 	continuityPartitions = 3
-	// quietPeriod precedes each trial. It exceeds the clients' intervals for automatic commits and
-	// franz-go's minimum metadata age, so that a trial does not depend on the previous one.
-	quietPeriod = 6 * time.Second
+	// quietPeriod precedes each trial, so that it does not depend on the previous one. It exceeds the
+	// clients' intervals for automatic commits, and twice franz-go's minimum metadata age: a refresh
+	// can be delayed by that age, and then blocks the next for as long.
+	quietPeriod = 11 * time.Second
 	// operationTimeout limits each wait for the cluster.
 	operationTimeout = 3 * time.Minute
 )
