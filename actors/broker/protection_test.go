@@ -13,7 +13,8 @@ import (
 	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
-// tryOpenListener starts a broker on dir with an external PLAINTEXT listener, and returns Start's error.
+// tryOpenListener starts a broker on dir with an external PLAINTEXT listener, and returns Start's
+// error.
 func tryOpenListener(t *testing.T, dir string, insecure bool) error {
 	t.Helper()
 	c := newConfig(1, dir)
@@ -43,7 +44,8 @@ func TestSecuredDirectoryNeedsOptOut(t *testing.T) {
 	}
 }
 
-// Earlier releases wrote no mark. The users and ACLs are only in the log, after the last checkpoint.
+// Earlier releases wrote no mark. The users and ACLs are only in the log, after the last
+// checkpoint.
 func TestUnmarkedDirectoryIsSecuredByUsersOrACLs(t *testing.T) {
 	key := make([]byte, 32)
 	user := metadata.Credential{

@@ -69,9 +69,9 @@ func (c *Config) validate() error {
 	return errors.Join(errs...)
 }
 
-// checkListeners rejects insecure listeners on a new or secured data directory, and otherwise logs a
-// warning. It must precede the creation of the store, after which the directory no longer counts as
-// new. It also closes the peer ports of a secured single node.
+// checkListeners rejects insecure listeners on a new or secured data directory, and otherwise logs
+// a warning. It must precede the creation of the store, after which the directory no longer counts
+// as new. It also closes the peer ports of a secured single node.
 func (b *Broker) checkListeners() error {
 	c := &b.config
 	peers := b.hooks.PeerSecurity

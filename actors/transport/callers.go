@@ -22,8 +22,8 @@ type Caller struct {
 	Expected metadata.NodeID // the member that the caller expects
 }
 
-// CallerWatch detects unexpected callers until it is closed. A nil CallerWatch behaves as if closed.
-// It is safe for concurrent use.
+// CallerWatch detects unexpected callers until it is closed. A nil CallerWatch behaves as if
+// closed. It is safe for concurrent use.
 type CallerWatch struct {
 	self  metadata.NodeID
 	peers []metadata.NodeID

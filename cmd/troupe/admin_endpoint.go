@@ -133,8 +133,8 @@ func (e *adminEndpoint) servesPath(ctx context.Context, path string) (bool, erro
 	return false, err
 }
 
-// attempt sends the request. If its credentials are missing or insufficient, it retries with the node's
-// local token file when that is readable.
+// attempt sends the request. If its credentials are missing or insufficient, it retries with the
+// node's local token file when that is readable.
 func (e *adminEndpoint) attempt(ctx context.Context, method, path string) (*http.Response, error) {
 	if e.body.secret && !e.allowsSecrets() {
 		return nil, errors.New(

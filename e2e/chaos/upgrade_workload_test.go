@@ -131,8 +131,8 @@ func (w *featureWorkload) waitForProgress() {
 	w.rebalanceStreams()
 }
 
-// rebalanceStreams adds a member to the streams group, so that its coordinator writes new state. The
-// coordinator must still know the earlier members.
+// rebalanceStreams adds a member to the streams group, so that its coordinator writes new state.
+// The coordinator must still know the earlier members.
 func (w *featureWorkload) rebalanceStreams() {
 	w.streams = append(w.streams,
 		&load.StreamsMember{Group: "streams", ID: fmt.Sprint("member-", len(w.streams)), Topic: w.base.topics[0]})

@@ -224,8 +224,8 @@ func startLibrdkafkaProducers(t *testing.T, c *cluster.Cluster, python string) f
 	}
 }
 
-// scriptedProducer forces the worst order of events, which real clients hit only by chance: it sends
-// its second batch after the fault has ended, as if the rejection of the first were still in
+// scriptedProducer forces the worst order of events, which real clients hit only by chance: it
+// sends its second batch after the fault has ended, as if the rejection of the first were still in
 // transit. Like librdkafka, it takes a success as proof that the earlier batches are stored.
 type scriptedProducer struct {
 	id            int64

@@ -227,9 +227,9 @@ func checkGolden(t *testing.T, name string, b []byte) []byte {
 	return b
 }
 
-// limitToInitialLevel makes this build support only level 1 until the test ends. A snapshot contains
-// the supported levels, so a new level would otherwise change every golden snapshot. The test must
-// not be parallel.
+// limitToInitialLevel makes this build support only level 1 until the test ends. A snapshot
+// contains the supported levels, so a new level would otherwise change every golden snapshot. The
+// test must not be parallel.
 func limitToInitialLevel(t *testing.T) {
 	supported := Features
 	Features = baseFeatures

@@ -115,11 +115,12 @@ func (p *Partition) confirmFirstSequence(b batch.Batch) *protocol.Error {
 	return errUnconfirmedSequence
 }
 
-// errUnconfirmedSequence makes a producer resend its unacknowledged batches with the same sequences.
+// errUnconfirmedSequence makes a producer resend its unacknowledged batches with the same
+// sequences.
 //
-// OUT_OF_ORDER_SEQUENCE_NUMBER is fatal to librdkafka, as is UNKNOWN_PRODUCER_ID for a batch that it
-// has already retried. Sarama and KafkaJS fail the batch after either. Other retriable errors make
-// franz-go wait for its next metadata refresh.
+// OUT_OF_ORDER_SEQUENCE_NUMBER is fatal to librdkafka, as is UNKNOWN_PRODUCER_ID for a batch that
+// it has already retried. Sarama and KafkaJS fail the batch after either. Other retriable errors
+// make franz-go wait for its next metadata refresh.
 var errUnconfirmedSequence = protocol.Errorf(kerr.RequestTimedOut,
 	"the partition does not know the producer, which did not start at sequence 0: "+
 		"retry, starting with the oldest unacknowledged batch")

@@ -51,8 +51,8 @@ type StageOptions struct {
 	// LostSequences is set if the log was recreated, so that producers can continue sequences that it
 	// does not contain.
 	LostSequences bool
-	// MayFollowRejection is set if an earlier batch of the producer may have been rejected without this
-	// replica's knowledge. An unknown producer must then confirm a sequence above 0 with a retry.
+	// MayFollowRejection is set if an earlier batch of the producer may have been rejected without
+	// this replica's knowledge. An unknown producer must then confirm a sequence above 0 with a retry.
 	MayFollowRejection bool
 	// Rejection, if set, fails the batches unless they duplicate an earlier append.
 	Rejection *protocol.Error
@@ -254,8 +254,8 @@ func (p *Partition) validateProducerBatch(known *producer, b batch.Batch, o Stag
 			b.ProducerID(), b.BaseSequence())
 	}
 
-	// In an empty log, a sequence above 0 either continues a deleted topic of the same name, or follows
-	// a batch that was rejected before this replica existed (KAFKA-15591).
+	// In an empty log, a sequence above 0 either continues a deleted topic of the same name, or
+	// follows a batch that was rejected before this replica existed (KAFKA-15591).
 	if p.staged.next == 0 {
 		if err := p.confirmFirstSequence(b); err != nil {
 			return err

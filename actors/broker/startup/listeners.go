@@ -48,8 +48,8 @@ type Remedies struct{ Clients, Peers string }
 
 // Check loads the authentication settings in o for the client listeners, and returns an error if they
 // are invalid. It then checks for externally reachable listeners without authentication. These are an
-// error if o.DataDir is new, or if they remove the protection that it had. Otherwise they are warnings,
-// so that an upgrade does not lock out a node's clients and peers (ADR 23).
+// error if o.DataDir is new, or if they remove the protection that it had. Otherwise they are
+// warnings, so that an upgrade does not lock out a node's clients and peers (ADR 23).
 func (l Listeners) Check(o authn.Options, remedies Remedies) (result Result, err error) {
 	o.Listeners = nil
 	for _, c := range l.Clients {
@@ -127,8 +127,8 @@ func hasAuthorizer(settings map[string]string) bool {
 }
 
 // openListeners returns the externally reachable listeners with neither authentication nor an
-// authorizer. Peer listeners count only if nothing is secured, because a cluster is secured in steps,
-// and peer TLS can be the last.
+// authorizer. Peer listeners count only if nothing is secured, because a cluster is secured in
+// steps, and peer TLS can be the last.
 func (l Listeners) openListeners(s *authn.Security, settings map[string]string) []string {
 	switch {
 	case hasAuthorizer(settings):

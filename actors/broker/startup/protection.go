@@ -95,7 +95,8 @@ func (p Protection) checkMarks() error {
 	return nil
 }
 
-// dependsOnContents reports whether only the users and ACLs in the store show if the node may start.
+// dependsOnContents reports whether only the users and ACLs in the store show if the node may
+// start.
 func (p Protection) dependsOnContents() bool {
 	return readProtection(p.dir) == unrecorded && p.exposes(p.inferred)
 }

@@ -22,8 +22,8 @@ const (
 	minDescriptionBytes = 512 << 10
 )
 
-// descriptionKeys contains the API keys of descriptions. It excludes the requests that producers and
-// consumers depend on: ListOffsets, DescribeCluster, Metadata and OffsetFetch.
+// descriptionKeys contains the API keys of descriptions. It excludes the requests that producers
+// and consumers depend on: ListOffsets, DescribeCluster, Metadata and OffsetFetch.
 var descriptionKeys = func() map[kmsg.Key]bool {
 	keys := make(map[kmsg.Key]bool)
 	for key := range kmsg.Key(kmsg.MaxKey + 1) {

@@ -101,17 +101,18 @@
 // guaranteed 16 KiB. Decoding can raise the request in a slot to 2L.
 //
 // Fetch responses take at most 8/7 of their budget, and descriptions have the same bound as
-// requests. These limits are soft: a single batch can exceed its grant, and a description can exceed
-// its estimate, after which later descriptions wait. Each connection also has small buffers, and at
-// most one response that far exceeds its request without being a description, such as the metadata
-// of all topics. Producers and consumers depend on those, so only the connection limits bound them.
+// requests. These limits are soft: a single batch can exceed its grant, and a description can
+// exceed its estimate, after which later descriptions wait. Each connection also has small buffers,
+// and at most one response that far exceeds its request without being a description, such as the
+// metadata of all topics. Producers and consumers depend on those, so only the connection limits
+// bound them.
 //
 // # Why clients make progress
 //
-// The budgets cannot wait for each other in a cycle. A request uses either the request budget or the
-// description budget. A fetch then waits for the response budget, whose holders wait only for their
-// own sockets. Within a budget, the slots let one partial request finish. Every wait thus ends at a
-// handler or a client, and a client must sustain a minimum rate or is disconnected.
+// The budgets cannot wait for each other in a cycle. A request uses either the request budget or
+// the description budget. A fetch then waits for the response budget, whose holders wait only for
+// their own sockets. Within a budget, the slots let one partial request finish. Every wait thus
+// ends at a handler or a client, and a client must sustain a minimum rate or is disconnected.
 //
 // Only the over-limit slots serve their waiters in order, but any upload can use them if the other
 // tenants fill the budget. In each round, a hostile tenant occupies a slot for one quantum and at

@@ -11,7 +11,8 @@ import (
 // therefore stays in the socket until all earlier responses are written.
 //
 // The exception is a pipeline: consecutive requests of one API, whose handler passes each to its
-// actor before the next is read. They take effect in order without waiting for each other's commits.
+// actor before the next is read. They take effect in order without waiting for each other's
+// commits.
 
 // isPipelined reports whether consecutive requests with this API key form a pipeline. Producers
 // depend on that for their throughput, and so do consumers that commit asynchronously.

@@ -66,8 +66,8 @@ func (g *requestGrant) isOverLimit() bool {
 
 // needsSlot reports whether g, which does not fit in the budget, may use an over-limit slot. A
 // request without memory cannot be part of a deadlock, but larger tenants could fill the budget
-// before it every time. Small requests have the reserve instead. An estimate is acquired at once, so
-// smaller estimates could also fill the budget before it.
+// before it every time. Small requests have the reserve instead. An estimate is acquired at once,
+// so smaller estimates could also fill the budget before it.
 func (g *requestGrant) needsSlot() bool {
 	return g.bytes > 0 || g.estimated || !g.small && g.budget.usage.IsBelowAverage(g.tenant)
 }

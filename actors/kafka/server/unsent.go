@@ -8,8 +8,8 @@ import "github.com/troupe-mq/troupe/protocol"
 // size classes overtake it, and its connection is closed if it blocks other requests for too long.
 //
 // The grant never grows for a response that describes more than the request names, such as the
-// metadata of its topics. That memory is already allocated, so the charge would limit nothing, but a
-// few healthy clients on slow links would block all requests of their principal.
+// metadata of its topics. That memory is already allocated, so the charge would limit nothing, but
+// a few healthy clients on slow links would block all requests of their principal.
 
 // maxUnchargedBytes is the size from which the finished responses of a connection retain request
 // memory and pause its reader. Below it, they count among the buffers of the connection.

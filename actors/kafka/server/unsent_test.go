@@ -177,7 +177,8 @@ func TestQueuedResponsesPauseReader(t *testing.T) {
 	})
 }
 
-// All requests are admitted before the first response exists, so the reader's pause cannot bound them.
+// All requests are admitted before the first response exists, so the reader's pause cannot bound
+// them.
 func TestQueuedResponsesRetainOnlyTheirOwnMemory(t *testing.T) {
 	const requests, requestBytes = 20, 512 * kib
 

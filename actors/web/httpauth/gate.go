@@ -4,8 +4,8 @@
 // If an admin token is configured or Options.RequireAuthentication is set, anonymous requests are
 // rejected, even from the local machine. With an authorizer, reading cluster state requires the
 // Describe permission on the cluster and changing it requires Alter. Without an authorizer, changes
-// require an admin token or, on a node without any security, a local request. Cross-site changes and
-// credentials sent over an unencrypted network are always rejected.
+// require an admin token or, on a node without any security, a local request. Cross-site changes
+// and credentials sent over an unencrypted network are always rejected.
 //
 // Gate.Authenticate identifies the caller. Gate.RequireDescribe and Gate.RequireAlter protect
 // cluster-wide endpoints, and Gate.Allows checks other resources.
@@ -221,8 +221,8 @@ func (g *Gate) rejectsAnonymous(r *http.Request) bool {
 	return g.options.RequireAuthentication || (g.options.RequireRemoteAuthentication && isRemoteOrProxied(r))
 }
 
-// reliesOnLocalAddress reports whether r, which has no credentials, is a change that could be allowed
-// only because it appears to be local.
+// reliesOnLocalAddress reports whether r, which has no credentials, is a change that could be
+// allowed only because it appears to be local.
 func (g *Gate) reliesOnLocalAddress(r *http.Request) bool {
 	isChange := r.Method != http.MethodGet && r.Method != http.MethodHead
 	if !g.options.DistrustLocalChanges || !isChange || isRemoteOrProxied(r) {

@@ -71,8 +71,8 @@ func (t *LocalToken) valueOrEmpty() string {
 // (RFC 6750).
 const insufficientScopeChallenge = `Bearer error="insufficient_scope"`
 
-// NeedsLocalToken reports whether a client should repeat its request with the local token. It should
-// not after invalid credentials, because that would hide the mistake.
+// NeedsLocalToken reports whether a client should repeat its request with the local token. It
+// should not after invalid credentials, because that would hide the mistake.
 func NeedsLocalToken(resp *http.Response) bool {
 	sentCredentials := resp.Request.Header.Get("Authorization") != ""
 	wereInsufficient := slices.Contains(resp.Header.Values("WWW-Authenticate"), insufficientScopeChallenge)

@@ -46,8 +46,8 @@ func readJSONFields(tree fs.FS, dir string, into nameSet) error {
 	return nil
 }
 
-// jsonFields returns the names in the JSON tags of s. If findType is not nil, it includes the fields
-// of the structs that s embeds from its own package.
+// jsonFields returns the names in the JSON tags of s. If findType is not nil, it includes the
+// fields of the structs that s embeds from its own package.
 func jsonFields(s *ast.StructType, findType func(name string) *ast.StructType) (names []string) {
 	for _, field := range s.Fields.List {
 		name := jsonTag(field)
@@ -87,8 +87,8 @@ func readGoAPI(tree fs.FS, dir string, into nameSet) error {
 	return nil
 }
 
-// visitDeclaration calls add for each name that n declares. It reports whether n may contain further
-// top-level declarations.
+// visitDeclaration calls add for each name that n declares. It reports whether n may contain
+// further top-level declarations.
 func visitDeclaration(n ast.Node, add func(path ...string)) bool {
 	switch n := n.(type) {
 	case *ast.File, *ast.GenDecl:

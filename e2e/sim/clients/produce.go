@@ -223,8 +223,8 @@ func (c *Client) sendUntilAcked(window []*pendingBatch) bool {
 	return true
 }
 
-// awaitAcks reads the responses to a window of batches and returns the unacknowledged batches. As in
-// librdkafka, a success also acknowledges the earlier batches; see CheckImpliedAcks.
+// awaitAcks reads the responses to a window of batches and returns the unacknowledged batches. As
+// in librdkafka, a success also acknowledges the earlier batches; see CheckImpliedAcks.
 func (c *Client) awaitAcks(window []*pendingBatch) []*pendingBatch {
 	w := c.World
 	oldest := 0 // first unacknowledged batch

@@ -7,9 +7,9 @@ import (
 	"github.com/troupe-mq/troupe/actors/transport"
 )
 
-// The configuration of an initial member need not name the nodes that joined later, so with an empty
-// disk it cannot contact them. They still ping its address, however. A node therefore listens for
-// such callers before it forms a cluster.
+// The configuration of an initial member need not name the nodes that joined later, so with an
+// empty disk it cannot contact them. They still ping its address, however. A node therefore listens
+// for such callers before it forms a cluster.
 
 // initCallerWatch creates the watch if this node could form a new cluster.
 func (m *Manager) initCallerWatch() {

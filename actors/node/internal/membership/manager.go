@@ -68,7 +68,8 @@ type Manager struct {
 	recordMu      sync.Mutex // serializes updates of the node record
 	recordVersion uint64     // store version after the last record update; guarded by recordMu
 
-	// callers is set by LoadIdentity. It is nil unless the node listens for callers before a bootstrap.
+	// callers is set by LoadIdentity. It is nil unless the node listens for callers before a
+	// bootstrap.
 	callers *transport.CallerWatch
 	// bootstrapHandshakes holds the responses that led to a bootstrap in this run. The map is
 	// read-only.

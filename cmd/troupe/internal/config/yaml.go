@@ -102,8 +102,8 @@ func isNumeric(name string) bool {
 // 8, whereas it is 10 in a flag, a variable and a properties file.
 var decimalOrOctal = regexp.MustCompile(`^[-+]?(\d+$|0[\d_])`)
 
-// decimalText converts YAML's other notations of numbers, such as 1_000, 1e3 and 0x10, to the decimal
-// notation that settings require. It returns the text of any other scalar.
+// decimalText converts YAML's other notations of numbers, such as 1_000, 1e3 and 0x10, to the
+// decimal notation that settings require. It returns the text of any other scalar.
 func decimalText(node *yaml.Node, text string) string {
 	var value any
 	if decimalOrOctal.MatchString(text) || node.Decode(&value) != nil {
