@@ -203,7 +203,8 @@ func (s *syncer) checkExposure(ctx context.Context, topics []string, onSource, l
 		return nil
 	}
 
-	// Other users than super users can see a topic without ACLs only if it is public.
+	// Kafka does not disclose allow.everyone.if.no.acl.found, so it must be inferred. Users
+	// other than super users can see a topic without ACLs only if it is public.
 	if restricted, err := s.client.IsRestricted(ctx); restricted || err != nil {
 		return err
 	}

@@ -59,8 +59,9 @@ func (u *userStore) Token(id string) (metadata.Token, bool) {
 // ClusterTime implements handler.Cluster.
 func (svc *services) ClusterTime() time.Time { return svc.clock.Now() }
 
-// expireTokens periodically deletes the delegation tokens that have expired by cluster time, while this
-// node is the metadata leader.
+// expireTokens periodically deletes the delegation tokens that have expired by cluster time, while
+// this node is the metadata leader. It needs no metadata barrier, because the deletion is itself a
+// metadata command (ADR 13).
 func (svc *services) expireTokens() {
 	svc.nodeCtx.Every(svc.nodeCtx.Settings().Millis("delegation.token.expiry.check.interval.ms"), func(time.Time) {
 		if svc.MetaLeader() != svc.nodeCtx.ID || len(svc.Image().Tokens) == 0 {

@@ -108,6 +108,8 @@ func (s *keySorter) merge(f func(keyRef) error) error {
 		return s.err
 	}
 
+	// The runs share the buffer's memory, so reads shrink as keys increase: to 24 KiB at one
+	// billion keys.
 	s.buffer = nil // the read buffers replace it
 	for _, run := range s.runs {
 		refsPerRun := max(s.limit/len(s.runs), 1)

@@ -24,6 +24,8 @@ func (l *Log) scanExpired(plan partition.ExpiryRange) (partition.ExpiryRange, er
 		return partition.ExpiryRange{}, nil
 	}
 
+	// The entry headers omit the timestamps of transaction markers, so a marker can be deleted as
+	// soon as all records before it have expired.
 	at, err := l.seekTimestamp(plan.Cutoff)
 	if err != nil {
 		return partition.ExpiryRange{}, err

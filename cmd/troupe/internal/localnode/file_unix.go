@@ -12,7 +12,8 @@ import (
 
 func lock(f *os.File) error { return unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB) }
 
-// openTrusted opens path if it is a private file of the current user and a node holds its lock.
+// openTrusted opens path if it is a private file of the current user and a node holds its lock. It
+// rejects a symbolic link, and makes no exception for root.
 func openTrusted(path string) (*os.File, error) {
 	f, err := os.OpenFile(path, os.O_RDONLY|unix.O_NOFOLLOW|unix.O_NONBLOCK, 0) // A FIFO must not block.
 	if err != nil {
