@@ -196,7 +196,7 @@ func passOf(t *metadata.Topic) markPass {
 }
 
 // mark records the positions while commits are paused. The image is read during the pause, so that
-// it contains every partition of every committed transaction.
+// it contains every partition of every committed transaction. Each pass reads it again.
 func (c *cut) mark(ctx context.Context) error {
 	for pass := passOffsets; pass <= passSchemas; pass++ {
 		if pass == passSchemas && c.image.Topics[metadata.Schemas] == nil && !c.image.RegistryOwns(metadata.Schemas) {

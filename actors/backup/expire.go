@@ -101,7 +101,8 @@ func expiredByAge(all []generation, cutoff int64) []bool {
 
 // retainLastCopies clears expired for the latest copy of each topic that the following retained
 // point lacks, unless the latest point contains the topic. The copy therefore outlives all points
-// that omit the topic, even if the operator then excludes or deletes it.
+// that omit the topic, even if the operator then excludes or deletes it. Its whole point
+// remains, and with it the daily hold on the tiered segments of all points of that day.
 func (w *Writer) retainLastCopies(ctx context.Context, all []generation, expired []bool) error {
 	needed := make(map[string]bool) // by topic ID
 	for i, g := range slices.Backward(all) {

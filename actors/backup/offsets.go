@@ -102,7 +102,8 @@ const replayConcurrency = 4
 
 // restoreOffsets replays each coordinator log, and sends the state of the restored topics to the
 // target's coordinators. The offsets of transactions that are open at the end of a log remain
-// pending and are omitted.
+// pending and are omitted. Each request is routed by its key, so the target's coordinator topics
+// may have other partition counts.
 func (r *Restorer) restoreOffsets(ctx context.Context, all []offsetsRestore, progress *Tracker) error {
 	for _, o := range all {
 		phase, restore := "restoring group offsets", r.restoreGroups

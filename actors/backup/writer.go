@@ -423,7 +423,8 @@ func (w *Writer) writePages(ctx context.Context, u *upload) error {
 }
 
 // uploadSegment uploads a segment that follows the first keep references and replaces any others.
-// The records come from the replica, so a merge downloads nothing.
+// The records come from the replica, so a merge downloads nothing. Older points retain the replaced
+// segments until they expire.
 func (w *Writer) uploadSegment(ctx context.Context, u *upload, keep int, progress *Tracker) error {
 	from := max(u.copyStart(), u.Segments[:keep].End())
 	got, err := w.Source.Upload(ctx, u.node, UploadRequest{

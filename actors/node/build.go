@@ -79,6 +79,8 @@ func newNode(env Env, c Config) (*Node, error) {
 		return nil, errors.New("node: Config requires Logger, Fatal and at least one listener")
 	}
 
+	// An embedded broker bypasses the checks of the command, so reject invalid settings here,
+	// before the store is opened.
 	static, err := configdef.ParseBroker(kafkaSettings(c))
 	if err != nil {
 		return nil, fmt.Errorf("node: invalid configuration: %w", err)

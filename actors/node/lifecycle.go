@@ -66,7 +66,8 @@ func (l *lifecycle) startTasks(name string, all tasks) {
 	}
 }
 
-// close stops the tasks and closes every component, even if others fail to close.
+// close stops the tasks and closes every component, even if others fail to close. Stopping comes
+// first, so that waits for elections end before the client connections close.
 func (l *lifecycle) close() error {
 	l.nodeCtx.Stop()
 

@@ -32,7 +32,8 @@ type backlogPermit struct {
 	granted bool // the actor has learned of the grant, and uses it in the next Ready
 }
 
-// sendPermitGranted reports that a backlogPermit was granted.
+// sendPermitGranted reports that a backlogPermit was granted. It arrives through the mailbox, so
+// heartbeats, proposals and the other followers continue while a backlog waits.
 type sendPermitGranted struct{ permit *transport.Permit }
 
 // hasRoom implements raft.Config.HasRoom.

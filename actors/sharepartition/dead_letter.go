@@ -114,7 +114,8 @@ func (r *deadLetterResult) completedPrefix(pending []sharedelivery.DeadLetter) i
 	return pending[len(pending)-1].Last + 1
 }
 
-// batchAt returns the first batch that ends at or after offset, or nil.
+// batchAt returns the first batch that ends at or after offset, or nil. It waits a bounded time for
+// a batch in the object store, so it must not run on the actor.
 func batchAt(ref *replica.Ref, offset int64) (batch.Batch, error) {
 	v := ref.View()
 	chunks, err := v.ReadBlocking(offset, logreader.Limits{MaxBytes: 1, MinOne: true, Upto: v.HighWatermark})

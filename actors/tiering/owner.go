@@ -165,6 +165,8 @@ func owns(ownerID, key string) bool {
 	return strings.HasPrefix(strings.TrimPrefix(key, holdsDir), ownerID+"/")
 }
 
+// requireOwned returns an error unless all keys are under the current owner ID. Every write and
+// deletion also checks for a revocation, which another cluster can write at any time.
 func (o *Owner) requireOwned(ctx context.Context, keys ...string) error {
 	if err := o.checkRevocation(ctx); err != nil {
 		return err

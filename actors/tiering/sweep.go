@@ -29,7 +29,8 @@ type Sweep struct {
 	Dir      string
 	Manifest remotelog.Manifest
 	LogStart int64
-	// Orphans extends the sweep from the objects below LogStart to the whole directory.
+	// Orphans extends the sweep from the objects below LogStart to the whole directory. Such a
+	// sweep also reads the manifest pages, and each new leader runs one in the background.
 	Orphans bool
 	// Epoch is the leader's epoch. Its uploads with a nonce below Decided are in Manifest or will
 	// never be. It is 0 for a deleted topic.

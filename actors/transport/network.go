@@ -308,7 +308,8 @@ func (t *memoryTransport) RequestChunks(to metadata.NodeID, request *raft.ChunkR
 	t.deliver(to, func(r Receiver) { r.HandleChunkRequest(t.self, m.ToRaft()) })
 }
 
-// SendChunk implements Transport.
+// SendChunk implements Transport. Like the simulator, it converts the chunk to its protobuf message
+// and back, so that the conversion and validation also run without remoting.
 func (t *memoryTransport) SendChunk(to metadata.NodeID, chunk *raft.Chunk) bool {
 	received, err := proto.CloneOf(snapshotpb.NewChunk(chunk)).ToRaft()
 	if err != nil {

@@ -18,7 +18,11 @@ import (
 )
 
 // checkSecurity validates the client authentication, peer TLS and audit settings, including the
-// files they refer to. It writes authentication warnings, such as ignored JAAS options, to warnings.
+// files they refer to. It writes authentication warnings, such as ignored JAAS options, to
+// warnings.
+//
+// The error for an insecure listener lists the remedies. A start and --check-config share this
+// check, which precedes the creation of the data directory, and both exit with code 78 if it fails.
 func checkSecurity(c *config.Config, warnings io.Writer) (startup.Result, error) {
 	listeners, err := c.AllListeners().Check(authn.Options{
 		Settings: c.Kafka, HTTPS: c.HTTPS || c.RegistryServer.HTTPS,

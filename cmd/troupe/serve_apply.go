@@ -58,7 +58,7 @@ var errFilePending = errors.New("the file in --apply or TROUPE_APPLY is not appl
 type startupFile struct {
 	apply.Startup
 	history  apply.History
-	clientID string // prefix of the client IDs that apply the file
+	clientID string // prefix of the client IDs that apply the file; random except in `troupe dev`
 	dataDir  string
 	peers    []metadata.NodeID // configured initial members
 

@@ -57,6 +57,16 @@ func runCase(t *testing.T, kind string, cfg transferConfig, variant string, f fu
 // TestNetwork checks that every kind of transfer finishes while producers continue, and that no
 // link carries more than maxByteRatio times the necessary bytes. It is a single test so that all of
 // its slow cases run in parallel.
+//
+// The variant "plain" has 24 partitions, and runs at 5, 100 and 1,000 Mbit/s with round trips of 2
+// and 70 ms. The link needs 8 s for the backlog, or 30 s at up to 20 Mbit/s. The other variants
+// have a round trip of 70 ms:
+//
+//	partitions  100 Mbit/s  a catch-up of 1,000 partitions
+//	tls         100 Mbit/s  a rebuild with mutual TLS between the nodes
+//	crash       20 Mbit/s   the leader crashes halfway through a catch-up
+//	reset       20 Mbit/s   halfway through any transfer, the link resets all connections for 2 s
+//	silence     20 Mbit/s   halfway through any transfer, the link drops all packets for 12 s
 func TestNetwork(t *testing.T) {
 	hosts.Require(t)
 

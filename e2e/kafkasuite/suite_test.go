@@ -83,6 +83,7 @@ func TestKafkaSuite(t *testing.T) {
 		}
 		runTests(t, config, pending, excluded, results)
 	}
+	// The current exclusions also apply to earlier results, so -report shows the effect of an edit.
 	if total := summarize(os.Stdout, tests, excluded, results.byTest); total[statusFailed]+total[statusNotRun] > 0 {
 		t.Errorf("%d tests failed and %d did not run; see %s, and continue with -resume or -retry",
 			total[statusFailed], total[statusNotRun], dir)

@@ -2,7 +2,7 @@
 // because each package links a copy of the broker. The prefix of a file names its suite:
 //
 //   - backup: backup and restore on clusters that share a bucket
-//   - mirror: mirroring, failover and failback between clusters
+//   - mirror: mirroring, source failures, failover and failback between clusters
 //   - tiering: tiered storage, through the Kafka protocol
 //
 // The backup and tiering tests use a file:// bucket. With the s3 build tag, they use a real S3

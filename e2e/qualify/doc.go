@@ -8,4 +8,6 @@
 //
 // It then promotes the mirror and restores a backup. Both copies must contain all results, and the
 // applications must resume on both without losing or repeating work.
+//
+// The test starts every server itself, including PostgreSQL.
 package qualify

@@ -52,6 +52,8 @@ func (r *replay) apply(topic, value string) error {
 	return nil
 }
 
+// applyChange requires each change to start from the row that the previous change left, which
+// detects a lost or repeated change even if the final table is correct.
 func (r *replay) applyChange(value string) error {
 	var change struct{ Before, After order }
 	if err := json.Unmarshal([]byte(value), &change); err != nil {

@@ -117,7 +117,7 @@ var Scenarios = []Scenario{
 	},
 	{
 		Name: "variable-size", Description: "one to seven nodes with replication factors from 1 to 5", minNodes: 1,
-		maxNodes: 7, maxReplicas: 5, bulkLaneBytes: 256,
+		maxNodes: 7, maxReplicas: 5, bulkLaneBytes: 256, // frequently reorders group commits
 		workloads: defaultWorkloads,
 	},
 	{

@@ -2,7 +2,8 @@ package configdef
 
 // CopyPolicy determines whether a restore or a mirror applies a setting to another cluster (ADR 25).
 // Every definition must select a policy with one of the functions in this file, or with readOnly,
-// notApplicable or rejected. The zero value copies nothing.
+// notApplicable or rejected. The zero value copies nothing, and TestEverySettingHasCopyPolicy
+// fails for a definition that has it.
 type CopyPolicy struct {
 	Restore RestorePolicy
 	Mirror  MirrorPolicy

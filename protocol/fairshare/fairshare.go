@@ -13,7 +13,8 @@ import (
 // ID identifies a tenant. Zero is the anonymous principal, which also owns unattributed state.
 type ID uint64
 
-// IDOf returns the ID of a principal or source address. IDs are persisted, so the hash must not change.
+// IDOf returns the ID of a principal or source address: the first 8 bytes of its SHA-256 hash. IDs
+// are persisted, so the hash must not change.
 func IDOf(name string) ID {
 	sum := sha256.Sum256([]byte(name))
 	return ID(binary.BigEndian.Uint64(sum[:]))

@@ -3,7 +3,8 @@ package registry
 import "strings"
 
 // Client identifies a library that does not assign Protobuf message indexes as protoc does. The zero
-// value stands for all other libraries. See ADR 34.
+// value stands for all other libraries. The schema alone does not determine the indexes: Python and
+// JavaScript submit the same descriptor for different ones. See ADR 34.
 type Client string
 
 // Confluent's client libraries.

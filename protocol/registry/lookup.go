@@ -175,6 +175,8 @@ func (c *candidate) findEquivalent(q Search) (*Version, error) {
 	case otherStructure:
 		return nil, Errorf(SchemaNotFound, "Schema not found")
 	case otherIndexes:
+		// The request does not name the record type, so even a producer of only top-level
+		// messages cannot receive this ID.
 		return nil, Errorf(SchemaNotFound, "Schema not found: version %d has the same types, but assigns other indexes to "+
 			"nested messages; let this client register its schema, or declare nested messages before map fields",
 			closest.Number)

@@ -237,7 +237,7 @@ func (f *fileCompiler) qualifyFieldTypes(d *descriptorpb.FileDescriptorProto, vi
 }
 
 // loadDescriptor parses either a base64 descriptor, as Confluent's clients register, or .proto
-// source.
+// source. Decoding records needs the source parser too, because some registries return only text.
 func (f *fileCompiler) loadDescriptor(path, text string) (d *descriptorpb.FileDescriptorProto, err error) {
 	described, err := base64.StdEncoding.DecodeString(text)
 	if err != nil || len(described) == 0 {

@@ -114,7 +114,8 @@ func (p *Parsed) Normalized() string { return p.normalized() }
 // WithProducerIndexes returns a schema to register instead of p, or "" if p already has the message
 // indexes of the producer that submitted it. countFields specifies whether the producer counts the
 // map and group fields of source. countEntries does the same for explicit map entry messages,
-// including those of a descriptor. Parse counts only the latter.
+// including those of a descriptor. Parse counts only the latter, for validation, decoding and the
+// served descriptor, so an inherited version retains the meaning that it has for Java.
 func (p *Parsed) WithProducerIndexes(countFields, countEntries bool) (text string, err error) {
 	defer recoverError(&err)
 	if s, ok := p.typed.(*protobufSchema); ok {
@@ -168,7 +169,8 @@ func (p *Parsed) FromJSON(text []byte) (data []byte, err error) {
 	return p.typed.FromJSON(text)
 }
 
-// Bytes returns the estimated memory use of p.
+// Bytes returns the estimated memory use of p. It includes the references, of which each compiled
+// schema has its own copy.
 func (p *Parsed) Bytes() int { return p.typed.memoryBytes() + 2*len(p.canonical) }
 
 var recordFormats = map[string]recordcodec.Format{

@@ -59,7 +59,8 @@ type FormCluster struct {
 // RegisterNode adds a node or updates its self-reported properties. A new node is assigned a
 // metadata replica. A node ID belongs to its first incarnation until the node is removed or its
 // disk is declared lost; other incarnations are rejected with DUPLICATE_BROKER_REGISTRATION.
-// Retired incarnations are always rejected.
+// Retired incarnations are always rejected. So is a node that does not support the cluster's
+// feature levels. A registration replaces the whole previous record, except for its State.
 type RegisterNode struct {
 	Node Node `json:"Node"`
 }

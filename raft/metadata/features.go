@@ -195,7 +195,8 @@ func errUnsupportedLevel(feature string, level int16) error {
 			"with a build that supports %d", feature, level, levels.Min, levels.Max, level))
 }
 
-// UpdateFeatures atomically sets cluster feature levels.
+// UpdateFeatures atomically sets cluster feature levels. It is rejected unless every registered
+// node supports the new levels.
 type UpdateFeatures struct {
 	Updates []FeatureUpdate `json:"Updates"`
 }

@@ -193,7 +193,7 @@ type Partition struct {
 	// FirstOffset if tiered records survived.
 	InitialLogStart int64 `json:"InitialLogStart,omitempty"`
 	// InitialState is the state machine snapshot with which the original members start, or nil for an
-	// empty log.
+	// empty log. Replicas therefore need no special log entry for a recreation.
 	InitialState []byte `json:"InitialState,omitempty"`
 	// Replicas is the target assignment, preferred leader first, with at most one replica per node.
 	Replicas []Replica `json:"Replicas"`

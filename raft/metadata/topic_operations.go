@@ -105,7 +105,8 @@ func (t *Topic) CheckNotProtected() *protocol.Error {
 }
 
 // checkSchemasDeletable rejects the schema registry's topic unless its deletion has been enabled. A
-// read-only mirror or an unfinished restore can be deleted, because it is only a copy.
+// read-only mirror or an unfinished restore can be deleted, because it is only a copy, which a
+// failback must be able to replace. The permission is a topic setting, so it ends with the topic.
 func (i *Image) checkSchemasDeletable(t *Topic) *protocol.Error {
 	const setting = "troupe.registry.deletable"
 	isCopy := t.Mirror.Active() || t.Restoring

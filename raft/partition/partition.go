@@ -30,7 +30,7 @@ type Partition struct {
 // Limits bound a partition's entries. Zero fields take the default.
 type Limits struct {
 	EntryBytes int // maximum size of a multi-request entry; default 1 MiB
-	Aborted    int // maximum tracked aborted transactions; default 131,072
+	Aborted    int // maximum tracked aborted transactions, at 32 bytes each; default 131,072
 	// Keys is the maximum number of keys that log compaction holds in memory, at about 64 bytes
 	// each. Default 1,048,576.
 	Keys int

@@ -10,7 +10,8 @@ func (p *Partition) RetentionStartOffset(policy Policy, now int64) int64 {
 }
 
 // RetentionStartOffsetWith is like RetentionStartOffset, but also uses the result of a search that
-// PlanExpirySearch requested. The policy may have changed since then.
+// PlanExpirySearch requested. The policy may have changed since then, so the result is checked
+// against it again. A mirror's retention limits also apply to the result.
 func (p *Partition) RetentionStartOffsetWith(policy Policy, now int64, expired ExpiryRange) int64 {
 	if p.LocalStart() > p.start {
 		return p.start

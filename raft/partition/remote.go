@@ -157,7 +157,9 @@ func (p *Partition) addRemoteObject(r remotelog.Ref) {
 	}
 }
 
-// trimLocal advances the local start offset, capped at the end of the committed uploads.
+// trimLocal advances the local start offset, capped at the end of the committed uploads. The
+// entries below it are reclaimed, so snapshot transfers omit them (ADR 4). Their producer state and
+// leader epochs remain in the snapshot.
 func (p *Partition) trimLocal(to int64) {
 	to = min(to, p.remote.Manifest.End())
 	if to > p.LocalStart() {

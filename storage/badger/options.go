@@ -105,7 +105,8 @@ const (
 )
 
 // maxValueLogFiles is a quarter of Linux's default vm.max_map_count. Each file needs a memory
-// mapping and a file descriptor.
+// mapping and a file descriptor. Restarts and erasure seal files early, which can double their
+// number. By calculation, the index of 4 TB adds at most a few hundred tables.
 const maxValueLogFiles = 16 << 10
 
 // valueLogBytesFor returns the value log file size for a file system of the given size.

@@ -47,6 +47,8 @@ type reclaimState struct {
 
 // openValueLogSpace must be called before the first transaction.
 func (s *Store) openValueLogSpace() (err error) {
+	// Badger keeps every file open, so relocation of half-empty files also starts when the files
+	// use a quarter of the descriptor limit.
 	maxFiles := maxValueLogFiles
 	if limit := files.DescriptorLimit(); limit > 0 {
 		maxFiles = min(maxFiles, limit/4)

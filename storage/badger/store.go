@@ -104,7 +104,8 @@ var (
 //
 // An I/O error counts as corruption only if a second attempt after o.ReadRetryDelay also gets one.
 // If the store is too corrupt to read, the error wraps a *storage.UnreadableError. With an
-// unsupported Badger version or store format (see CheckFormat), Open does not modify the directory.
+// unsupported operating system, Badger version or store format (see CheckFormat), Open does not
+// modify the directory.
 func Open(o Options) (*Store, error) {
 	o.setDefaults()
 	if err := errors.Join(files.CheckPlatform(), o.validate()); err != nil {
@@ -414,6 +415,7 @@ func (s *Store) commitAtVersion(next uint64, f func(*badger.Txn) error, publish 
 
 	s.awaitCommitSpace()
 	s.sealFullValueLog()
+	// A transaction is atomic, so it is not split even if it exceeds iosched.MaxBytes.
 	err := s.io.Do(s.txnClass, int(s.space.txnValueBytes), func() error {
 		if err := txn.CommitAt(next, nil); err != nil {
 			return err

@@ -13,7 +13,8 @@ import (
 )
 
 // Check returns an error unless the binary contains the wanted module version, rather than another
-// version, a fork or a local copy. fn is any function of that module.
+// version, a fork or a local copy. It accepts a replace directive that pins the original module to
+// that version. fn is any function of that module.
 func Check(want debug.Module, fn any) error {
 	info, _ := debug.ReadBuildInfo()
 	f := runtime.FuncForPC(reflect.ValueOf(fn).Pointer())

@@ -1,7 +1,8 @@
 // Package wal adds a write-ahead log to a Badger store. A small write becomes durable with one
 // write to preallocated blocks and is later flushed to Badger with many others. A Badger
-// transaction needs two syncs that both allocate blocks, which suits large writes but is ten times
-// slower for a single record. See ADR 7 for the rationale.
+// transaction needs two syncs, of the value log and of the memtable's log. Both allocate blocks,
+// which suits large writes but is ten times slower for a single record. See ADR 7 for the
+// rationale.
 //
 // [Store] implements storage.Store. Writes have consecutive sequence numbers, whether they go to
 // the WAL or to Badger. Unflushed writes are also held in two write buffers, one active and one

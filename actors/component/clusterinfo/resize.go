@@ -3,7 +3,8 @@ package clusterinfo
 import "github.com/twmb/franz-go/pkg/kmsg"
 
 // ResizeTag is a private tagged field of AlterPartitionAssignments, with which the supervisor
-// selects the nodes for a new replication factor (ADR 15). Its values are JSON.
+// selects the nodes for a new replication factor (ADR 15). Its values are JSON. The CLI thus
+// needs no access to the admin API for this change.
 //
 //   - Request: a ResizeRequest. The replica lists are ignored. They must be invalid, so that a
 //     broker that does not know the tag changes nothing.

@@ -16,7 +16,8 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// quotaUsage holds the quota state of one request. Call.usage is nil if the cluster has no quotas.
+// quotaUsage holds the quota state of one request. Call.usage is nil if the cluster has no quotas,
+// so enforcement then costs only nil checks.
 type quotaUsage struct {
 	client quota.Client
 	// throttledUntil is the end of the throttle time caused by the produced bytes, or zero if they

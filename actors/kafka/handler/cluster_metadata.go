@@ -366,6 +366,8 @@ func nodeIDs(ids []int32) []metadata.NodeID {
 	return nodes
 }
 
+// describePartition returns the Metadata entry for p. Like a voter, a read replica is listed as
+// offline while its node does not accept clients.
 func describePartition(c Topology, p *metadata.Partition) kmsg.MetadataResponseTopicPartition {
 	out := kmsg.NewMetadataResponseTopicPartition()
 	out.Partition = p.Index

@@ -30,7 +30,7 @@ type requestOutcome struct{ key, code int16 }
 type outcomeLatencies struct {
 	histogram latency.Histogram // nanoseconds from request read to response written
 	// exemplars holds the newest traced request for each bit length of the latency, so that frequent
-	// fast requests do not displace a slow one.
+	// fast requests do not displace a slow one. An untraced request costs one comparison.
 	exemplars [64]atomic.Pointer[Exemplar]
 }
 

@@ -357,7 +357,8 @@ const (
 )
 
 // decodeWithinBudget decodes a request, charging its worst-case size to the budget during decoding
-// and its actual size afterward.
+// and its actual size afterward. It rejects a request that needs more than twice the budget. Except
+// for Produce, the worst case is checked first, so such a request is never decoded.
 func (c *conn) decodeWithinBudget(h protocol.Header, rest []byte, p *Pending) (kmsg.Request, error) {
 	if len(rest) <= maxUnaccountedBodyBytes || !c.server.options.Handler.Supports(h.Key.Int16(), h.Version) {
 		return c.decode(h, rest, p)

@@ -136,6 +136,7 @@ const lostTermGap = 16 * storage.RecoveryTermGap
 
 // FirstTerm returns a term above all leader epochs of a lost partition, which no surviving replica
 // records. Restoring the disks raises the terms of all Raft groups, which metaTerm accounts for.
+// Each forced recovery in the image may also have advanced the lost partition's term.
 func FirstTerm(image *metadata.Image, lost *metadata.Partition, metaTerm uint64) uint64 {
 	forcedRecoveries := uint64(len(image.Recoveries)) * storage.RecoveryTermGap
 	return lost.FirstTerm + metaTerm + forcedRecoveries + lostTermGap

@@ -34,7 +34,8 @@ func (l *Log) ReadCommitted(offset int64, limits Limits) ([]Chunk, []partition.A
 const markerScanBytes = 1 << 20
 
 // scanForAborted finds the aborted transactions in chunks that precede the in-memory aborted index.
-// It reads forward until it finds their markers or reaches the indexed range.
+// It reads forward until it finds their markers or reaches the indexed range. That costs about one
+// additional log read, or more for a long transaction.
 //
 // The index retains only the newest aborted transactions. A complete one would grow with every
 // abort, in memory and in each snapshot, until the records are deleted.

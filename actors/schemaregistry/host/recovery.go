@@ -5,7 +5,9 @@ import (
 	"errors"
 )
 
-// MergeRequest selects the schemas of another registry's log that a recovery needs.
+// MergeRequest selects the schemas of another registry's log that a recovery needs. Merging
+// the whole log would undo permanent deletions, so a restore selects the subjects of its topics,
+// and a failover the versions after the cutover.
 type MergeRequest struct {
 	// Read passes the record batches of the log to load, in order, and returns the first error.
 	Read func(load func(batches []byte) error) error

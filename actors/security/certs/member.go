@@ -18,7 +18,8 @@ type Member struct {
 	Node    metadata.NodeID // AnyNode for a shared certificate
 }
 
-// AnyNode matches every node of a cluster.
+// AnyNode matches every node of a cluster. A shared certificate therefore authenticates only
+// membership, and its holder can claim any node ID.
 const AnyNode metadata.NodeID = -1
 
 // Matches reports whether m identifies node n of cluster.

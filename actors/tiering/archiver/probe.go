@@ -36,6 +36,9 @@ func (a *Archiver) RegisterRPCs(t *rpc.Registry) {
 // requireSharedBucket returns an error unless a majority of the group's replicas use this node's
 // bucket (ADR 26). Otherwise, local retention could replace the replicated records with an object
 // that only this node can read.
+//
+// Each probe has a new key, so a peer cannot pass with a copy of the bucket. A confirmation is
+// valid for all partitions until this node restarts.
 func (s *services) requireSharedBucket(group storage.RaftGroupID) error {
 	peers := s.peersToProbe(group)
 	if len(peers) == 0 {

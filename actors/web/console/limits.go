@@ -91,7 +91,8 @@ func (l *viewLimiter) release(user string) {
 }
 
 // limitViews wraps a handler that expands stored data, such as records, schemas or metrics. A
-// request waits up to the page timeout for a slot and for viewBytes of memory.
+// request waits up to the page timeout for a slot and for viewBytes of memory. It holds both
+// until its response is sent.
 func (c *Console) limitViews(next http.HandlerFunc) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		ctx, cancel := context.WithTimeout(r.Context(), c.options.PageTimeout)

@@ -69,7 +69,8 @@ func (r *recordReader) scanRange(ctx context.Context, c *cursor, fetched fetched
 }
 
 // nextWindow returns the offsets [from, to) of b that the cursor scans next. A batch can have
-// millions of records, so a page must be able to stop within it.
+// millions of records, so a page must be able to stop within it. Without a filter, the window
+// covers only the records that can become rows, so the others are not decoded.
 func (r *recordReader) nextWindow(c *cursor, b fetchedBatch) (from, to int64) {
 	size := int64(maxStepOffsets)
 	if !r.hasFilter() {

@@ -22,6 +22,8 @@ import (
 // meteredConn charges request headers to the source address before net/http parses them, because
 // short fields expand about 16-fold. Only the 4 KiB that net/http buffers after a request escape
 // the charge. It needs the plaintext, so it also performs the TLS handshake instead of net/http.
+//
+// net/http limits only the bytes of the headers, and has no hook before it parses them.
 type meteredConn struct {
 	net.Conn // raw, or a *tls.Conn that wraps it
 	raw      *limitedConn

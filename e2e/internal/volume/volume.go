@@ -2,7 +2,8 @@
 //
 // A volume is a journaled ext4 file system on a loop device. The device's image is a FUSE file that
 // delays each request and stores the data in a sparse temporary file. It requires root on Linux,
-// /dev/fuse, losetup and mkfs.ext4.
+// /dev/fuse, losetup and mkfs.ext4. The model is below the file system, so it also delays and
+// counts journal commits, writeback and readahead.
 //
 // Each volume is served by a child process, which this package's init function takes over. A process
 // that served its own I/O could never exit if it were killed during a request, and its garbage

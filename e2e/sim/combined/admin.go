@@ -40,7 +40,8 @@ func milliseconds(d time.Duration) string {
 	return strconv.FormatInt(d.Milliseconds(), 10)
 }
 
-// administer makes one random change to a topic, a setting or an ACL.
+// administer creates, trims or deletes a random topic, or changes its retention, compaction,
+// tiering or ACLs. It can also change the default retention.
 func (s *scenario) administer() {
 	l := s.randomLog(anyTopic)
 	if l == nil || (len(s.liveTopics(isOriginal)) < maxOriginalTopics && s.OneIn(3)) {

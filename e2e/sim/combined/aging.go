@@ -57,7 +57,8 @@ type aging struct {
 	growth    growth
 }
 
-// RunAging is like Run, but simulates months with default time limits by skipping idle time.
+// RunAging is like Run, but simulates months with default time limits by skipping idle time. It
+// promotes the mirror only at the end.
 func RunAging(w *world.World) map[string]int {
 	s := &scenario{World: w, outcomes: make(map[string]int), defaultRetention: week}
 	w.Name = "a"

@@ -33,6 +33,7 @@ type profile struct {
 	retention, localRetention, minLag, maxLag, deletion time.Duration // see configs
 }
 
+// The transactional profiles write a changelog and a windowed changelog, like Kafka Streams.
 var profiles = []profile{
 	{name: "-queue", partitions: 1, policy: "delete", bursts: true},
 	{name: "-audit", partitions: 4, policy: "delete", interval: day},

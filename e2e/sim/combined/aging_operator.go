@@ -66,6 +66,8 @@ func (a *aging) operate() {
 	a.outcomes["operator shifts"]++
 }
 
+// act starts, repeats or cancels moves or a drain. It can instead add, stop or start a node, slow a
+// disk, pause the mirror or let time pass.
 func (s *shift) act() {
 	switch n := s.RandIntN(24); {
 	case n < 5:

@@ -140,7 +140,8 @@ func (s *scenario) endTransaction(on *cluster, p *producer, commit *attempt) {
 	}
 }
 
-// consume advances a group on the primary to an offset that it can have reached.
+// consume advances a group on the primary to an offset that it can have reached. It occasionally
+// deletes the group instead.
 func (s *scenario) consume() {
 	l := s.randomLog(isOriginal)
 	i := s.RandIntN(len(s.groups))

@@ -44,7 +44,9 @@ func (s *scenario) hold(kind *disturbance, d time.Duration, description string, 
 	})
 }
 
-// injectFault starts one random fault. Faults can overlap.
+// injectFault starts a crash, a power loss, the isolation or a long outage of a node, an
+// unreachable source or failing bucket requests, or deletes a backup object. Faults can overlap.
+// Clock skew is instead chosen for the whole run.
 func (s *scenario) injectFault() {
 	if s.comparing {
 		return

@@ -23,7 +23,9 @@ const (
 	settleTime = 5 * time.Second
 )
 
-// operateMirror performs one random action of the standby's operator.
+// operateMirror performs one random action of the standby's operator. It creates, pauses, repairs
+// or audits the mirror, or promotes or fails over some or all topics. After a complete promotion,
+// it starts again.
 func (s *scenario) operateMirror() {
 	switch n := s.RandIntN(24); {
 	case s.mirrorPromoted:

@@ -13,6 +13,7 @@ func isMemoryFS(dir string) bool {
 }
 
 // evictFile drops a synced file from the page cache and reports whether all pages were evicted.
+// POSIX_FADV_DONTNEED can succeed without evicting a page, so mincore verifies the result.
 func evictFile(f *os.File) bool {
 	info, err := f.Stat()
 	if err != nil {

@@ -57,6 +57,9 @@ func (pl *Placer) handlePlace(_ metadata.NodeID, r placeRequest, reply func(outc
 }
 
 // placeAsLeader places r and proposes the command to the local metadata replica. It does not block.
+//
+// A proposal does not wait for earlier commands to commit, so concurrent requests share a disk
+// sync. The memory limit for pending proposals also bounds the number of reservations.
 func (pl *Placer) placeAsLeader(ctx context.Context, r supervisor.Request, done func(outcome)) {
 	actor := pl.supervisor.Load()
 	if actor == nil || !pl.nodeCtx.IsMetaLeader() { // IsMetaLeader is false until a new leader's image is current

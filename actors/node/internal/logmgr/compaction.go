@@ -103,7 +103,8 @@ func (c *compactionWorker) runPass(compact func(*metadata.Partition, *replica.Re
 
 	var skipped []clusterhealth.Suspension
 	for i, ref := range refs {
-		// A log that fits on disk only by itself could lose to its competitors in every pass.
+		// A log that fits on disk only by itself could lose to its competitors in every pass,
+		// so it is retried alone after they have finished.
 		if reasons[i] == reasonNoSpace && c.concurrency > 1 {
 			visit(i)
 		}

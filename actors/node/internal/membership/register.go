@@ -14,6 +14,9 @@ import (
 
 // Register registers the node in the metadata. If the cluster has no ID yet, the metadata leader
 // assigns it first. It returns false if the node stops.
+//
+// The node counts as registered once its command is applied, even if the stored record differs.
+// MaintainRegistration corrects any difference in the background.
 func (m *Manager) Register() bool {
 	for registered := false; !registered && !m.isRegistered(); {
 		formed := m.nodeCtx.Image().ClusterID != ""

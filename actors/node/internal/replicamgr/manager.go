@@ -176,6 +176,9 @@ func (mgr *Manager) Lost() []Loss { return mgr.lost.list() }
 
 // Write blocks until the appends are durable. If the node fails first, it exits the calling
 // goroutine, which must not proceed as if they were.
+//
+// Unlike a replica's own writes, the appends stay in order with those of all Raft groups, because
+// they can depend on earlier writes of other groups.
 func Write(nodeCtx *nodectx.Node, w GroupCommitWriter, appends []storage.Append) {
 	if len(appends) == 0 {
 		return

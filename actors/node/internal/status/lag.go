@@ -95,6 +95,7 @@ func (c *timestampCache) put(p logPosition, t cachedSearch) {
 }
 
 // leaderView returns the local replica's view if it is the leader, and nil otherwise.
+// The view is published, so measuring lag sends no message to the replica actor.
 func (c *LeaderClient) leaderView(s storage.RaftGroupID) *replica.View {
 	ref := c.replicas.Get(s)
 	if ref == nil {

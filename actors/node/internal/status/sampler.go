@@ -57,6 +57,7 @@ func (l *latest[T]) load(now time.Time) (value T, recent bool) {
 
 // RunSampler takes a sample at every multiple of history.Interval, from the time the node is ready
 // until it stops. It runs without any observer too, because it detects lost records.
+// The metrics and the console's history share each sample.
 func (o *Observer) RunSampler() {
 	if o.nodeCtx.Wait(actors.Forever, o.Ready, o.nodeCtx.Stopping) != 0 {
 		return

@@ -80,6 +80,7 @@ function replaceContent(fresh) {
 }
 
 // outdatedCause returns why the page may not show the current state, or undefined if it does.
+// A failed or overdue refresh counts even while the node responds to the probe.
 function outdatedCause() {
 	if (!reachable) return 'unreachable'
 	if (refreshFailed) return 'failed'

@@ -19,6 +19,9 @@ var ErrBusy = errors.New("too many concurrent requests; retry later")
 
 // Slots limits concurrent requests whose cost is unknown in advance. Further requests wait. It is
 // safe for concurrent use.
+//
+// A request holds its slot and its memory until its response is sent. Releasing them earlier would
+// leave unsent responses unbounded, so WatchClient disconnects a slow reader instead.
 type Slots struct {
 	total *semaphore.Weighted
 

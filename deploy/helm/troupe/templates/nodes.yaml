@@ -1,4 +1,8 @@
-{{- /* The pod template. The upgrade hook compares its checksum with those of the running pods. */ -}}
+{{- /*
+The pod template. The upgrade hook compares its checksum with those of the running pods. All brokers
+share it, so the downward API supplies the rack and the pod name, which selects the configuration
+file. The settings of broker 0 represent those of all brokers in checksum/settings.
+*/ -}}
 {{- define "troupe.brokerPod" -}}
 {{- /* Secret names by directory in /etc/troupe. */ -}}
 {{- $secrets := dict "tls" (include "troupe.peerSecret" .) "https" (include "troupe.httpSecret" .)

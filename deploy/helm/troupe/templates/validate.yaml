@@ -101,7 +101,10 @@
 {{- end }}
 {{- end }}
 
-{{- /* lookup returns nothing in helm template, so these checks apply only to helm install and upgrade. */ -}}
+{{- /*
+Compare the values with the live StatefulSet and claims. lookup returns nothing in helm template, so
+these checks apply only to helm install and upgrade.
+*/ -}}
 {{- with lookup "apps/v1" "StatefulSet" .Release.Namespace (include "troupe.name" .) }}
 {{- $members := dig "annotations" "troupe-mq/initial-members" $v.initialMembers .metadata | int }}
 {{- if ne $members (int $v.initialMembers) }}

@@ -105,6 +105,8 @@ func validateSubscription(r *kmsg.ConsumerGroupHeartbeatRequest) *protocol.Error
 	if r.SubscribedTopicRegex == nil || *r.SubscribedTopicRegex == "" {
 		return nil
 	}
+
+	// Compile on receipt, so that an invalid or oversized expression never reaches the group state.
 	if _, err := CompileAnchoredRegex(*r.SubscribedTopicRegex); err != nil {
 		return protocol.Errorf(kerr.InvalidRegularExpression, "SubscribedTopicRegex %q is not valid: %v",
 			*r.SubscribedTopicRegex, err)

@@ -1,5 +1,6 @@
 // Package compat contains all access to Badger's private state: unexported fields (fields.go), the
-// MANIFEST sync hook (hook.go) and the text of log messages (messages.go).
+// MANIFEST sync hook (hook.go) and the text of log messages (messages.go). Code that parses or
+// erases Badger's files also depends on its version, but is part of the store.
 //
 // Badger's compatibility promise covers none of these, and an application that embeds Troupe can
 // select a different Badger version. [Check] must therefore succeed before a caller uses any other

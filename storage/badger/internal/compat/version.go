@@ -35,6 +35,6 @@ func init() {
 	}
 }
 
-// Check returns an error unless the binary contains the tested Badger version and all private
-// fields have the expected types.
+// Check returns an error unless the binary contains the tested Badger version, all private fields
+// have the expected names and types, and the variable for the MANIFEST sync hook exists.
 func Check() error { return errUnsupported }

@@ -2,9 +2,10 @@
 // replaces Badger's garbage collection, which must never run on the same files (ADR 8).
 //
 // That collection learns of dead values only from compactions, reads each file that it frees, and
-// can lose the values that follow a corrupt entry. The store, however, knows the location of every
-// value that it deletes. This package collects these ranges, deletes the files without live values,
-// and punches holes in the others. Only the last values of sparse files are written again.
+// can lose the values that follow a corrupt entry or belong to an unfinished write. The store,
+// however, knows the location of every value that it deletes. This package collects these ranges,
+// deletes the files without live values, and punches holes in the others. Only the last values of
+// sparse files are written again.
 //
 // A value never changes its location, and a dead value never becomes live again. A range of a file
 // is dead only if a durable transaction has released it, or if the complete index had no reference
