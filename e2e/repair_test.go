@@ -165,6 +165,7 @@ func TestUploadContinuesAfterRepair(t *testing.T) {
 
 // Two nodes lose all their extent files, so only the third has the records.
 func TestRepairOfDeletedExtentFiles(t *testing.T) {
+	longtest.Require(t)
 	t.Parallel()
 
 	c := startCluster(t, 3)
@@ -198,6 +199,7 @@ func TestRepairOfDeletedExtentFiles(t *testing.T) {
 
 // A rebuild reads damaged entries on both remaining replicas, whichever leads.
 func TestRebuildContinuesAfterRepair(t *testing.T) {
+	longtest.Require(t)
 	t.Parallel()
 
 	c := startStoppedWithRecords(t)
@@ -219,6 +221,7 @@ func TestRebuildContinuesAfterRepair(t *testing.T) {
 
 // Without an intact copy, only the damaged offset is unreadable, and a trim ends the problem.
 func TestDamageWithoutIntactCopyAffectsOnlyItsOffsets(t *testing.T) {
+	longtest.Require(t)
 	t.Parallel()
 
 	const damaged = 30

@@ -13,6 +13,7 @@ import (
 
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 	"github.com/troupe-mq/troupe/e2e/internal/otlp"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
@@ -94,6 +95,7 @@ func versionsWithTopicNames() *kversion.Versions {
 }
 
 func TestTraceNamesQuotaWait(t *testing.T) {
+	longtest.Require(t)
 	t.Parallel()
 
 	n := startTracedNode(t)

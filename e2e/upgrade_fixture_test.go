@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
@@ -55,7 +56,9 @@ func TestUpgradeFixtures(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, archive := range archives {
+
+	// The short run checks only the first archive, which is the oldest.
+	for _, archive := range longtest.Size(archives[:1], archives) {
 		t.Run(archive.Name(), func(t *testing.T) { checkFixture(t, archive.Name()) })
 	}
 }

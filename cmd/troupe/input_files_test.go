@@ -24,6 +24,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/security/certs"
 	"github.com/troupe-mq/troupe/actors/transport"
 	"github.com/troupe-mq/troupe/storage/memory"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
@@ -66,6 +67,7 @@ type fileKind struct {
 }
 
 func TestInputFilesInOrdinaryForms(t *testing.T) {
+	longtest.Require(t)
 	t.Setenv("TROUPE_PROFILES", filepath.Join(t.TempDir(), "profiles.yaml"))
 	f := newFileFixture(t)
 

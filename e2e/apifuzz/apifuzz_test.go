@@ -1,3 +1,5 @@
+//go:build long
+
 package apifuzz
 
 import (
@@ -19,7 +21,6 @@ import (
 // TestExtremeRequests sends a random sample of the cases. E2E_SEED repeats a sample; the standalone
 // fuzzer runs them all.
 func TestExtremeRequests(t *testing.T) {
-	longtest.Require(t)
 	if _, err := cluster.AnonymousMemory(os.Getpid()); err != nil {
 		t.Skipf("process memory statistics are unavailable: %v", err)
 	}
@@ -43,7 +44,6 @@ func TestExtremeRequests(t *testing.T) {
 // Every unmutated request must succeed in every version and variant. Otherwise its mutations would
 // be rejected regardless of their values.
 func TestValidRequestsSucceed(t *testing.T) {
-	longtest.Require(t)
 	h := validreq.New(t.Context(), StartNode(t, cluster.TolerateStalls()).Address, "0")
 	defer h.Close()
 	h.Timeout = polltest.HangTimeout

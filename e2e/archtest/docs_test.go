@@ -36,12 +36,12 @@ func readFile(t *testing.T, name string) string {
 	return string(text)
 }
 
-// hasHeading reports whether a Markdown document has a heading with the given GitHub anchor.
-func hasHeading(text, anchor string) bool {
-	return slices.ContainsFunc(heading.FindAllStringSubmatch(codeBlock.ReplaceAllString(text, ""), -1),
-		func(m []string) bool {
-			return strings.ReplaceAll(punctuation.ReplaceAllString(strings.ToLower(m[1]), ""), " ", "-") == anchor
-		})
+// headingAnchors returns the GitHub anchors of the headings in a Markdown document.
+func headingAnchors(text string) (anchors []string) {
+	for _, m := range heading.FindAllStringSubmatch(codeBlock.ReplaceAllString(text, ""), -1) {
+		anchors = append(anchors, strings.ReplaceAll(punctuation.ReplaceAllString(strings.ToLower(m[1]), ""), " ", "-"))
+	}
+	return anchors
 }
 
 // Paths in backquotes are relative to the repository root. They may omit the .go extension or end
@@ -51,6 +51,12 @@ func TestDocumentedPathsExist(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
+	anchors := make(map[string][]string)
+	for _, doc := range docs {
+		anchors[doc] = headingAnchors(readFile(t, doc))
+	}
+
 	checked := 0
 	for _, doc := range docs {
 		for i, line := range strings.Split(readFile(t, doc), "\n") {
@@ -68,7 +74,7 @@ func TestDocumentedPathsExist(t *testing.T) {
 				}
 				if !exists(target) {
 					t.Errorf("%s:%d: link target %s does not exist", doc, i+1, target)
-				} else if anchor != "" && path.Ext(target) == ".md" && !hasHeading(readFile(t, target), anchor) {
+				} else if anchor != "" && path.Ext(target) == ".md" && !slices.Contains(anchors[target], anchor) {
 					t.Errorf("%s:%d: %s has no heading #%s", doc, i+1, target, anchor)
 				}
 			}

@@ -1,4 +1,4 @@
-//go:build linux
+//go:build linux && long
 
 package disks
 
@@ -23,7 +23,6 @@ import (
 
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 	"github.com/troupe-mq/troupe/e2e/internal/load"
-	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 	"github.com/troupe-mq/troupe/storage/storagetest/syscallfault"
 )
@@ -151,7 +150,6 @@ func produceRecords(t *testing.T, c *cluster.Cluster, n *cluster.Node, from int)
 // One system call on the data directory fails. The node may exit or continue, but must retain all
 // acknowledged records. TROUPE_SYSCALL_FAULTS=all samples every kind of call.
 func TestNodeDurableAfterSyscallFailure(t *testing.T) {
-	longtest.Require(t)
 	all := []syscallFault{
 		{"open /store/N.vlog", 3, unix.EMFILE},
 		{"fsync /store/MANIFEST", 1, unix.EIO},

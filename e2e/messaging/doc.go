@@ -2,6 +2,7 @@
 // and node failures. The suites share a package because each package links a copy of the broker.
 // The prefix of a file names its suite:
 //
+//   - client_metrics: Brokers forward the metrics that clients push (KIP-714).
 //   - fetch: Fetch responses are sent directly from reused read buffers. Consumers must receive the
 //     correct records even if they read slowly, disconnect early or request large amounts of data.
 //     With -race, brokers poison released buffers. E2E_LONG=1 extends the test to several minutes.

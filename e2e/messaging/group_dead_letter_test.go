@@ -16,6 +16,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/broker/hooks"
 	"github.com/troupe-mq/troupe/actors/monitoring/clusterhealth"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
@@ -166,6 +167,7 @@ func TestDeadLettersSurviveFailover(t *testing.T) {
 // While the dead-letter topic is unusable, a rejected record stays in the queue, also through a
 // restart of every node. The group continues, and the cluster reports the problem but is healthy.
 func TestDeadLettersWaitForUsableTopic(t *testing.T) {
+	longtest.Require(t)
 	t.Parallel()
 	c := startShareCluster(t, "errors.deadletterqueue.topic.name", deadLetterTopic,
 		"errors.deadletterqueue.copy.record.enable", "true")

@@ -1,3 +1,5 @@
+//go:build long
+
 package rebalance_test
 
 import (
@@ -8,7 +10,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/troupe-mq/troupe/e2e/rebalance"
-	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 )
 
 // The groups are divided equally among the four group types.
@@ -29,7 +30,6 @@ type stormFixture struct {
 // Every remaining member must receive an assignment, and no exclusive partition may ever have two
 // owners.
 func TestRebalanceStormConverges(t *testing.T) {
-	longtest.Require(t)
 	c := &stormFixture{
 		simulation: newSimulation(rebalance.Topic{Name: "t", ID: [16]byte{1}, Partitions: members}),
 		t:          t,

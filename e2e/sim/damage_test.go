@@ -9,7 +9,7 @@ import (
 
 func TestDamageScenario(t *testing.T) {
 	repairs := 0
-	for seed := range seedCount(longtest.Size[uint64](2, 8)) {
+	for seed := range seedCount(longtest.Size[uint64](1, 8)) {
 		r := Run(world.Options{Seed: seed, Scenario: "damage"})
 		for _, v := range r.Violations {
 			t.Errorf("seed %d: %v", seed, v)

@@ -17,6 +17,7 @@ import (
 	"github.com/troupe-mq/troupe/raft/partition"
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/memory"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 )
 
 const staleVolumeSeeds = 3 // each node is the witness once
@@ -141,6 +142,8 @@ func (v *staleVolume) firstLostOffsets() map[string]int64 {
 // A rolled-back node and a lagging node serve clients before the third node returns with records
 // that they lack.
 func TestStaleVolumeDisplacesReturningNode(t *testing.T) {
+	longtest.Require(t)
+
 	for _, c := range []struct {
 		name    string
 		returns func(*staleVolume)

@@ -20,7 +20,7 @@ import (
 
 // The repair contract test of package wal covers the store without extents.
 func TestRepairContract(t *testing.T) {
-	storagetest.RunRepair(t, longtest.Size(2, 20), func(dir string) (storage.Store, error) {
+	storagetest.RunRepair(t, longtest.Size(1, 20), func(dir string) (storage.Store, error) {
 		s, err := Open(extentOptions(t, dir))
 		return auditedStore{s, t}, err
 	}, storagetest.DamageFiles)

@@ -10,7 +10,7 @@ import (
 
 func TestRepairContract(t *testing.T) {
 	open := func(dir string) (storage.Store, error) { return openFlushingUsage(testOptions(t, dir)) }
-	storagetest.RunRepair(t, longtest.Size(2, 20), open, func(s storage.Store, dir string, f storagetest.Fault) error {
+	storagetest.RunRepair(t, longtest.Size(1, 20), open, func(s storage.Store, dir string, f storagetest.Fault) error {
 		s.(flushingUsage).flush()
 		return storagetest.DamageFiles(s, dir, f)
 	})

@@ -186,7 +186,7 @@ var attacks = []struct {
 // bounded, well-behaved clients are served in time, and all resources are released afterward.
 func TestAdmissionUnderAttack(t *testing.T) {
 	firstSeed := longtest.Seed(t)
-	for i := range longtest.Size[uint64](6, 30) {
+	for i := range longtest.Size(uint64(len(threats)), 30) {
 		seed := firstSeed + i // the seed determines the clients, but not the order of goroutines
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) { checkAdmission(t, seed) })

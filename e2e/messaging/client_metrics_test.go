@@ -1,4 +1,4 @@
-package otlp_test
+package messaging
 
 import (
 	"context"
@@ -22,8 +22,9 @@ import (
 	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
-// startBroker starts a broker that exports to receiver, if non-empty, and returns its address.
-func startBroker(t *testing.T, receiver string) string {
+// startExportingBroker starts a broker that exports to receiver, if non-empty, and returns its
+// address.
+func startExportingBroker(t *testing.T, receiver string) string {
 	t.Helper()
 	c := broker.Config{
 		Internal: &hooks.Options{
@@ -58,7 +59,7 @@ func startBroker(t *testing.T, receiver string) string {
 	return b.Addresses().Kafka[0].Advertised
 }
 
-func newClient(t *testing.T, address string, options ...kgo.Opt) *kgo.Client {
+func newMetricsClient(t *testing.T, address string, options ...kgo.Opt) *kgo.Client {
 	t.Helper()
 	c, err := kgo.NewClient(append(options, kgo.SeedBrokers(address), kgo.AllowAutoTopicCreation())...)
 	if err != nil {
@@ -68,8 +69,8 @@ func newClient(t *testing.T, address string, options ...kgo.Opt) *kgo.Client {
 	return c
 }
 
-// subscribe changes the subscription "test", and returns the error code.
-func subscribe(t *testing.T, c *kgo.Client, op kmsg.IncrementalAlterConfigOp, pairs ...string) int16 {
+// alterSubscription changes the subscription "test", and returns the error code.
+func alterSubscription(t *testing.T, c *kgo.Client, op kmsg.IncrementalAlterConfigOp, pairs ...string) int16 {
 	t.Helper()
 	r, resource := kmsg.NewPtrIncrementalAlterConfigsRequest(), kmsg.NewIncrementalAlterConfigsRequestResource()
 	resource.ResourceType, resource.ResourceName = kmsg.ConfigResourceTypeClientMetrics, "test"
@@ -86,7 +87,7 @@ func subscribe(t *testing.T, c *kgo.Client, op kmsg.IncrementalAlterConfigOp, pa
 	return resp.Resources[0].ErrorCode
 }
 
-const set = kmsg.IncrementalAlterConfigOpSet
+const configSet = kmsg.IncrementalAlterConfigOpSet
 
 // waitForClientMetric returns the first matching client metric.
 func waitForClientMetric(t *testing.T, r *otlp.Receiver, matches func(otlp.ClientMetric) bool) otlp.ClientMetric {
@@ -110,13 +111,13 @@ func waitForClientMetric(t *testing.T, r *otlp.Receiver, matches func(otlp.Clien
 // franz-go pushes metrics automatically, like the Java client.
 func TestClientMetricsForwarded(t *testing.T) {
 	receiver := otlp.Listen(t)
-	address := startBroker(t, receiver.URL())
-	admin := newClient(t, address, kgo.DisableClientMetrics())
-	if code := subscribe(t, admin, set,
+	address := startExportingBroker(t, receiver.URL())
+	admin := newMetricsClient(t, address, kgo.DisableClientMetrics())
+	if code := alterSubscription(t, admin, configSet,
 		"metrics", "org.apache.kafka.producer.", "interval.ms", "100", "match", "client_id=shop-.*"); code != 0 {
 		t.Fatal(kerr.ErrorForCode(code))
 	}
-	c := newClient(t, address, kgo.ClientID("shop-1"), kgo.SoftwareNameAndVersion("shop", "1.2"))
+	c := newMetricsClient(t, address, kgo.ClientID("shop-1"), kgo.SoftwareNameAndVersion("shop", "1.2"))
 	if err := c.ProduceSync(t.Context(), &kgo.Record{Topic: "t", Value: []byte("v")}).FirstErr(); err != nil {
 		t.Fatal(err)
 	}
@@ -138,8 +139,8 @@ func TestClientMetricsForwarded(t *testing.T) {
 // This test checks the responses to raw GetTelemetrySubscriptions and PushTelemetry requests.
 func TestTelemetrySubscribeAndPush(t *testing.T) {
 	receiver := otlp.Listen(t)
-	c := newClient(t, startBroker(t, receiver.URL()), kgo.DisableClientMetrics())
-	if code := subscribe(t, c, set, "metrics", "a.,b.", "interval.ms", "3600000"); code != 0 {
+	c := newMetricsClient(t, startExportingBroker(t, receiver.URL()), kgo.DisableClientMetrics())
+	if code := alterSubscription(t, c, configSet, "metrics", "a.,b.", "interval.ms", "3600000"); code != 0 {
 		t.Fatal(kerr.ErrorForCode(code))
 	}
 	req := kmsg.NewPtrGetTelemetrySubscriptionsRequest()
@@ -193,7 +194,7 @@ func TestTelemetrySubscribeAndPush(t *testing.T) {
 		}
 	}
 	waitForClientMetric(t, receiver, func(p otlp.ClientMetric) bool { return p.Name == "a.b" })
-	if code := subscribe(t, c, kmsg.IncrementalAlterConfigOpSubtract, "metrics", "b."); code != 0 {
+	if code := alterSubscription(t, c, kmsg.IncrementalAlterConfigOpSubtract, "metrics", "b."); code != 0 {
 		t.Error(kerr.ErrorForCode(code))
 	}
 	if again := get(); again.ErrorCode != 0 || again.SubscriptionID == sub.SubscriptionID ||
@@ -204,7 +205,7 @@ func TestTelemetrySubscribeAndPush(t *testing.T) {
 
 // As in Kafka, the telemetry APIs are advertised only if a receiver is configured.
 func TestTelemetryAPIsHiddenWithoutReceiver(t *testing.T) {
-	c := newClient(t, startBroker(t, ""), kgo.DisableClientMetrics())
+	c := newMetricsClient(t, startExportingBroker(t, ""), kgo.DisableClientMetrics())
 	r := kmsg.NewPtrApiVersionsRequest()
 	r.Version, r.ClientSoftwareName, r.ClientSoftwareVersion = 3, "test", "1"
 	resp, err := r.RequestWith(t.Context(), c)
