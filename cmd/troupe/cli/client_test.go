@@ -2,6 +2,7 @@ package cli
 
 import (
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -29,6 +30,33 @@ func TestSanitizeEscapesAndTruncates(t *testing.T) {
 	if got := string(SanitizeForTerminal([]byte(long))); len(got) > 2*maxTerminalRecordBytes ||
 		!strings.HasSuffix(got, "(20971520 bytes; --raw shows all)\n") {
 		t.Errorf("long record not truncated correctly: got %d bytes", len(got))
+	}
+}
+
+func TestProfileListMarksProfileInEffect(t *testing.T) {
+	t.Setenv("TROUPE_PROFILES", filepath.Join(t.TempDir(), "profiles.yaml"))
+	run := func(args ...string) string {
+		var out strings.Builder
+		c := (&Tool{}).ProfileCommand()
+		c.SetArgs(args)
+		c.SetOut(&out)
+		if err := c.Execute(); err != nil {
+			t.Fatal(args, err)
+		}
+		return strings.Join(strings.Fields(out.String()), " ")
+	}
+	run("set", "prod", "brokers=a:1")
+	run("set", "staging", "brokers=b:1")
+	run("use", "staging")
+
+	for variable, want := range map[string]string{
+		"":     "prod no .* staging yes",
+		"prod": "prod yes .* staging no",
+	} {
+		t.Setenv("TROUPE_PROFILE", variable)
+		if got := run("list"); !regexp.MustCompile(want).MatchString(got) {
+			t.Errorf("TROUPE_PROFILE=%s: got %q, want %q", variable, got, want)
+		}
 	}
 }
 

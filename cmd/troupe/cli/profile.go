@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -146,9 +147,10 @@ func profileListCommand() *cobra.Command {
 				return err
 			}
 
+			current := cmp.Or(os.Getenv("TROUPE_PROFILE"), all.Current)
 			var rows []profileRow
 			for _, name := range slices.Sorted(maps.Keys(all.Profiles)) {
-				row := profileRow{Name: name, Current: name == all.Current}
+				row := profileRow{Name: name, Current: name == current}
 				for _, k := range slices.Sorted(maps.Keys(all.Profiles[name])) {
 					row.Settings = append(row.Settings, k+"="+redactValue(k, all.Profiles[name][k]))
 				}
