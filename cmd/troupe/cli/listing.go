@@ -80,8 +80,8 @@ func ListFromCoordinators[T any](
 
 	deadline := time.Now().Add(listFailoverTimeout)
 	for time.Now().Before(deadline) && backoff.Sleep(ctx, listRetryInterval) == nil {
-		leaders, ok := describeLeaders(ctx, seed, stateTopic)
-		if !ok {
+		leaders, err := describeLeaders(ctx, seed, stateTopic)
+		if err != nil {
 			continue
 		}
 

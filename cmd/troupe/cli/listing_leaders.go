@@ -52,19 +52,29 @@ func findLeaders(ctx context.Context, seed kmsg.Requestor, topic string) (topicL
 	return nil, nil
 }
 
-// describeLeaders returns the leaders of topic, which need not exist, and whether all are known.
-func describeLeaders(ctx context.Context, seed kmsg.Requestor, topic string) (leaders topicLeaders, ok bool) {
+// describeLeaders returns the leaders of topic, which need not exist, or an error if one is
+// unknown.
+func describeLeaders(ctx context.Context, seed kmsg.Requestor, topic string) (topicLeaders, error) {
 	request := kmsg.NewPtrMetadataRequest()
 	request.Topics = []kmsg.MetadataRequestTopic{{Topic: &topic}}
 	response, err := request.RequestWith(ctx, seed)
-	if err != nil || len(response.Topics) != 1 {
-		return nil, false
+	if err != nil {
+		return nil, fmt.Errorf("describe %s: %w", topic, err)
+	}
+	if len(response.Topics) != 1 {
+		return nil, fmt.Errorf("describe %s: got %d topics, want 1", topic, len(response.Topics))
 	}
 
 	t := response.Topics[0]
-	leaders = leadersOf(t)
-	isDescribed := t.ErrorCode == 0 || t.ErrorCode == kerr.UnknownTopicOrPartition.Code
-	return leaders, isDescribed && !slices.Contains(leaders.brokers(), -1)
+	if t.ErrorCode != 0 && t.ErrorCode != kerr.UnknownTopicOrPartition.Code {
+		return nil, fmt.Errorf("describe %s: %w", topic, kerr.ErrorForCode(t.ErrorCode))
+	}
+
+	leaders := leadersOf(t)
+	if slices.Contains(leaders.brokers(), -1) {
+		return nil, fmt.Errorf("a partition of %s has no leader", topic)
+	}
+	return leaders, nil
 }
 
 // brokers returns the distinct leaders in ascending order.
@@ -84,8 +94,12 @@ func (l topicLeaders) checkUnchanged(ctx context.Context, seed kmsg.Requestor, t
 		return nil
 	}
 
-	if current, _ := describeLeaders(ctx, seed, topic); !maps.Equal(l, current) {
-		return Failure{unreachableError{fmt.Errorf("the list may be incomplete: the leaders of %s are changing", topic)}}
+	current, err := describeLeaders(ctx, seed, topic)
+	if err == nil && !maps.Equal(l, current) {
+		err = fmt.Errorf("the leaders of %s are changing", topic)
+	}
+	if err != nil {
+		return Failure{unreachableError{fmt.Errorf("the list may be incomplete: %w", err)}}
 	}
 	return nil
 }

@@ -22,6 +22,8 @@ type twoBrokers struct {
 	delay    time.Duration // response time
 	err      error
 	failsFor time.Duration
+
+	metadataErr error // the result of Metadata requests to any broker
 }
 
 func (c twoBrokers) Request(_ context.Context, r kmsg.Request) (kmsg.Response, error) {
@@ -31,6 +33,9 @@ func (c twoBrokers) Request(_ context.Context, r kmsg.Request) (kmsg.Response, e
 			brokers = brokers[:1]
 		}
 		return &kmsg.DescribeClusterResponse{Brokers: brokers}, nil
+	}
+	if c.metadataErr != nil {
+		return nil, c.metadataErr
 	}
 	partitions := []kmsg.MetadataResponseTopicPartition{{Leader: 1}, {Partition: 1, Leader: c.leader, LeaderEpoch: c.epoch}}
 	return &kmsg.MetadataResponse{
@@ -125,4 +130,22 @@ func TestListFromCoordinatorsRepeatsAfterLeaderChange(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestListFromCoordinatorsReportsFailedLeaderCheck(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cluster := &twoBrokers{leader: 2}
+		got, err := ListFromCoordinators(t.Context(), cluster, "state",
+			func(_ context.Context, id int32) ([]int32, error) {
+				if id == 2 {
+					cluster.metadataErr = errors.New("connection reset")
+				}
+				return []int32{id}, nil
+			})
+
+		const want = "the list may be incomplete: describe state: connection reset"
+		if len(got) != 2 || err == nil || err.Error() != want {
+			t.Errorf("got %v, %v; want two entries and the error %q", got, err, want)
+		}
+	})
 }
