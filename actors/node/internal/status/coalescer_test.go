@@ -38,8 +38,10 @@ func TestConcurrentHealthChecksAreCoalesced(t *testing.T) {
 					t.Errorf("got nodes %+v, want one live node", c.Nodes)
 				}
 			})
+
+			// Until the first collection has started, the other callers could still join it.
+			synctest.Wait()
 		}
-		synctest.Wait()
 		if n := reports.Load(); n != 1 {
 			t.Errorf("got %d concurrent collections, want 1", n)
 		}
