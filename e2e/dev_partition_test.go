@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
@@ -82,6 +83,7 @@ func (c *devCluster) waitMetricLines(node int, lines ...string) {
 // The fault API creates and heals network partitions, including while nodes are paused or
 // restarted.
 func TestLocalClusterNetworkPartitions(t *testing.T) {
+	longtest.Require(t)
 	t.Parallel()
 
 	s := startDevCluster(t, "--nodes", "3", "--topic", "orders:1")

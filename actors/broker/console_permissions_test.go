@@ -12,6 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 )
 
 // crawlAsAlice follows every link from the topic list and returns all pages. Each must load.
@@ -41,6 +43,8 @@ func crawlAsAlice(t *testing.T, get func(path string) (int, string)) string {
 }
 
 func TestConsoleOffersOnlyPermittedLinks(t *testing.T) {
+	longtest.Require(t)
+
 	changes := []string{
 		"New user", "New ACL", "New quota", "new-topic", "Delete", "Produce</a>", "Send again", "Edit", "Add partitions",
 		"Reset offsets", "Redrive</a>", "Redrive selected", "Change password", "AUTHORIZATION_FAILED",

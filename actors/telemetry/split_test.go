@@ -24,6 +24,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/telemetry/forward"
 	"github.com/troupe-mq/troupe/actors/telemetry/otlp"
 	"github.com/troupe-mq/troupe/actors/transport"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 )
 
 // countingCollector counts the items that it receives. Like a Collector with a Kafka exporter, it
@@ -105,6 +106,8 @@ func (c *countingCollector) receive(request proto.Message) {
 }
 
 func TestExportsFitCollectorLimits(t *testing.T) {
+	longtest.Require(t)
+
 	// Each replica has its own topic, whose name has the maximum length.
 	const replicas, spans, records = 5000, 300, 100
 	observation := newObservation(replicas)

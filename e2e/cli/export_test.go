@@ -19,6 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sr"
 
 	"github.com/troupe-mq/troupe/protocol/recordcodec"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 )
 
 // mustRun returns the output of a command that must succeed.
@@ -369,6 +370,8 @@ func TestCopiesRejectForeignSchemaIDs(t *testing.T) {
 }
 
 func TestExportMemoryIsConstant(t *testing.T) {
+	longtest.Require(t)
+
 	s := startRegistryShell(t)
 	s.mustRun("", "topic create t -p 1")
 	const topicBytes = 32 << 20

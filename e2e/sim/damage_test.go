@@ -8,8 +8,10 @@ import (
 )
 
 func TestDamageScenario(t *testing.T) {
+	longtest.Require(t)
+
 	repairs := 0
-	for seed := range seedCount(longtest.Size[uint64](1, 8)) {
+	for seed := range seedCount(8) {
 		r := Run(world.Options{Seed: seed, Scenario: "damage"})
 		for _, v := range r.Violations {
 			t.Errorf("seed %d: %v", seed, v)

@@ -10,9 +10,10 @@ import (
 )
 
 func TestProducerCrowdScenario(t *testing.T) {
-	duration := longtest.Size(15*time.Second, time.Minute)
-	for seed := range seedCount(longtest.Size[uint64](1, 4)) {
-		r := Run(world.Options{Seed: seed, Scenario: "producer-crowd", Duration: duration})
+	longtest.Require(t)
+
+	for seed := range seedCount(4) {
+		r := Run(world.Options{Seed: seed, Scenario: "producer-crowd", Duration: time.Minute})
 		for _, v := range r.Violations {
 			t.Errorf("seed %d: %v", seed, v)
 		}

@@ -197,6 +197,8 @@ func TestStaleVolumeDisplacesReturningNode(t *testing.T) {
 // Two of five nodes run without a metadata quorum, and elect leaders in the partitions that they
 // share. The majority keeps its history, and the lagging node joins it only if their logs agree.
 func TestStaleVolumeInMinorityIsRetired(t *testing.T) {
+	longtest.Require(t)
+
 	separated := 0
 	for seed := range uint64(staleVolumeSeeds) {
 		runStaleVolume(t, seed, 5, func(v *staleVolume) {

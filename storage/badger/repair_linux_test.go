@@ -20,7 +20,9 @@ import (
 
 // The repair contract test of package wal covers the store without extents.
 func TestRepairContract(t *testing.T) {
-	storagetest.RunRepair(t, longtest.Size(1, 20), func(dir string) (storage.Store, error) {
+	longtest.Require(t)
+
+	storagetest.RunRepair(t, 20, func(dir string) (storage.Store, error) {
 		s, err := Open(extentOptions(t, dir))
 		return auditedStore{s, t}, err
 	}, storagetest.DamageFiles)
@@ -184,6 +186,8 @@ func (f *repairFixture) checkTrimmedErased() {
 }
 
 func TestRepairOfDamagedFile(t *testing.T) {
+	longtest.Require(t)
+
 	for _, c := range []struct {
 		name        string
 		damage      func(*repairFixture)

@@ -301,6 +301,8 @@ func TestRoutingBySize(t *testing.T) {
 // The crash occurs with one buffer being flushed and the other nearly full. Together they exceed
 // the limits of one transaction.
 func TestReplayTwoFullSegments(t *testing.T) {
+	longtest.Require(t)
+
 	s, _ := newTestStore(t)
 	states := make([]storage.State, 4000)
 	for i := range states {

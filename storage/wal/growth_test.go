@@ -15,6 +15,7 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/badger"
 	"github.com/troupe-mq/troupe/storage/diskspace"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
@@ -108,6 +109,8 @@ func TestBufferGrowsOnlyAsFarAsBallastCoversIt(t *testing.T) {
 }
 
 func TestGrownBufferSurvivesCrashAtEachFlush(t *testing.T) {
+	longtest.Require(t)
+
 	s, states := newTestStore(t)
 	release := holdFlush(t, s, states)
 	growBuffer(t, s, states, maxFlushBytes+minFlushBytes)

@@ -9,8 +9,10 @@ import (
 )
 
 func TestRepairContract(t *testing.T) {
+	longtest.Require(t)
+
 	open := func(dir string) (storage.Store, error) { return openFlushingUsage(testOptions(t, dir)) }
-	storagetest.RunRepair(t, longtest.Size(1, 20), open, func(s storage.Store, dir string, f storagetest.Fault) error {
+	storagetest.RunRepair(t, 20, open, func(s storage.Store, dir string, f storagetest.Fault) error {
 		s.(flushingUsage).flush()
 		return storagetest.DamageFiles(s, dir, f)
 	})

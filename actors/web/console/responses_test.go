@@ -20,6 +20,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/client/adminclient"
 	"github.com/troupe-mq/troupe/actors/internal/reqmem"
 	"github.com/troupe-mq/troupe/protocol/fairshare"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 )
 
 // meteredPage is a rendered page with its memory usage.
@@ -167,6 +168,8 @@ func TestOversizedResponseIsReportedOnEveryPage(t *testing.T) {
 }
 
 func TestLargeClusterFitsPageMemory(t *testing.T) {
+	longtest.Require(t)
+
 	const partitions = 10_000
 	b := &fakeBroker{topics: map[string]int32{"small": 10, "wide": partitions}, groups: map[string]fakeGroup{}}
 	for i := range 1000 {

@@ -11,6 +11,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 )
 
 // limitedRegistry imitates the limits of other registries. Its subjects are s0, s1 and so on.
@@ -87,6 +89,8 @@ func checkImport(t *testing.T, source limitedRegistry, wantCode int, want string
 }
 
 func TestImportReadsEverythingOrFails(t *testing.T) {
+	longtest.Require(t)
+
 	for name, c := range map[string]struct {
 		source limitedRegistry
 		code   int
