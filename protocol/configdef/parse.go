@@ -30,8 +30,8 @@ func CheckResolved(name, text string) *protocol.Error {
 }
 
 // Parse converts and validates a new value by the rules of Kafka's ConfigDef. Errors never include
-// the value of a password. It rejects placeholders, because only the troupe command resolves them.
-// That covers the admin APIs and embedded brokers.
+// the value of a password. It rejects config provider references such as ${env:NAME}. Only the
+// troupe command resolves those, so they are invalid in the admin APIs and in embedded brokers.
 func (s *Setting) Parse(text string) (Value, *protocol.Error) {
 	if len(text) > maxValueBytes {
 		return Value{}, protocol.Errorf(kerr.InvalidConfig,

@@ -275,7 +275,7 @@ func (d *DamagedStore) searchDataFiles() error {
 
 // searchWindow searches a part of a file that starts at offset base, and returns the number of bytes
 // that it covered. It skips the data of each pack, in which a client could have imitated a header.
-// It cannot skip the remains of a deleted pack whose header is gone, so a result may be forged.
+// It cannot skip the remains of a deleted pack whose header is gone, so it can find an imitation.
 func (d *DamagedStore) searchWindow(path string, window []byte, base int64) (at int) {
 	file := files.Number(path)
 	isExtent := filepath.Ext(path) == ".ext"

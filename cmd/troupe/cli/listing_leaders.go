@@ -52,8 +52,8 @@ func findLeaders(ctx context.Context, seed kmsg.Requestor, topic string) (topicL
 	return nil, nil
 }
 
-// describeLeaders returns the leaders of topic, which need not exist, or an error if one is
-// unknown.
+// describeLeaders returns the leaders of topic, which need not exist. It fails if a partition has
+// no leader.
 func describeLeaders(ctx context.Context, seed kmsg.Requestor, topic string) (topicLeaders, error) {
 	request := kmsg.NewPtrMetadataRequest()
 	request.Topics = []kmsg.MetadataRequestTopic{{Topic: &topic}}

@@ -22,7 +22,7 @@ type restoreProgress struct {
 
 // sampleRestoreProgress updates the estimates for the tasks that are migrating to m. A task counts
 // as caught up if it advances by no more than the acceptable lag in one sampling period, or after
-// maxUnknownLagMS. With the default task offset and heartbeat intervals, a period lasts 25 s.
+// maxUnknownLagMS.
 func (g *group) sampleRestoreProgress(now int64, m *groupMember, ctx HeartbeatContext) {
 	previous := m.progress
 	m.progress = nil
