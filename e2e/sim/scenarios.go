@@ -186,7 +186,7 @@ var Scenarios = []Scenario{
 		minNodes: 3, maxNodes: 5, replicateToAll: true,
 		settings:      map[string]string{"replica.lag.time.max.ms": "5000"},
 		topicDefaults: map[string]string{"min.insync.replicas": "5"},
-		workloads:     defaultWorkloads,
+		workloads:     append(repeatWorkload(8, "slow", clients.RunSlowIdempotentProducer), defaultWorkloads...),
 	},
 	{
 		Name: "producer-crowd", Description: "more new idempotent producers than a replica tracks rejections for",

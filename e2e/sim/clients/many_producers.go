@@ -13,7 +13,6 @@ const producersPerClient = 60
 type lastSent struct {
 	batch *pendingBatch
 	base  int64
-	next  int32 // sequence number
 }
 
 // RunManyProducers runs many mostly idle idempotent producers. Each occasionally resends its last
@@ -21,30 +20,30 @@ type lastSent struct {
 func RunManyProducers(c *Client) {
 	w := c.World
 	sent := map[int64]map[Partition]*lastSent{}
-	var ids []int64
+	var producers []*idempotentProducer
 	for !w.Stopping {
-		if len(ids) < producersPerClient {
+		if len(producers) < producersPerClient {
 			if id, ok := c.initProducerID(); ok {
-				ids = append(ids, id)
+				producers = append(producers, c.newIdempotentProducer(id))
 				sent[id] = map[Partition]*lastSent{}
 			}
 		}
-		if len(ids) == 0 {
+		if len(producers) == 0 {
 			c.SleepUpTo(w.ThinkTime())
 			continue
 		}
 
-		id := ids[w.RandIntN(len(ids))]
+		p := producers[w.RandIntN(len(producers))]
 		at := w.randomMainPartition()
-		last := sent[id][at]
+		last := sent[p.id][at]
 		switch {
 		case last == nil:
-			sent[id][at] = &lastSent{}
-			c.sendNext(id, sent[id][at], at)
+			sent[p.id][at] = &lastSent{}
+			p.sendNext(sent[p.id][at], at)
 		case w.OneIn(2) && last.batch != nil:
 			c.resendLastBatch(last)
 		default:
-			c.sendNext(id, last, at)
+			p.sendNext(last, at)
 		}
 
 		c.SleepUpTo(w.ThinkTime() / 4)
@@ -52,15 +51,13 @@ func RunManyProducers(c *Client) {
 }
 
 // sendNext sends the next batch of a producer until it is acknowledged.
-func (c *Client) sendNext(id int64, last *lastSent, at Partition) {
-	p := c.NewBatch(at, true)
-	p.batch.SetProducer(id, 0, last.next)
-	last.next += int32(len(p.records))
+func (p *idempotentProducer) sendNext(last *lastSent, at Partition) {
+	b := p.nextBatch(at)
 
 	last.batch = nil
-	if c.sendUntilAcked([]*pendingBatch{p}) {
-		last.batch = p
-		last.base = c.World.History.Sends[p.records[0]].Offset
+	if p.sendUntilAcked([]*pendingBatch{b}) {
+		last.batch = b
+		last.base = p.World.History.Sends[b.records[0]].Offset
 	}
 }
 

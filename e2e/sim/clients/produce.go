@@ -1,8 +1,6 @@
 package clients
 
 import (
-	"time"
-
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -163,89 +161,6 @@ func RunPlainProducer(c *Client) {
 		}
 		c.SleepUpTo(c.World.ThinkTime())
 	}
-}
-
-// RunIdempotentProducer pipelines batches and retries them in order until they are acknowledged.
-func RunIdempotentProducer(c *Client) {
-	w := c.World
-	for !w.Stopping {
-		id, ok := c.initProducerID()
-		if !ok {
-			c.SleepUpTo(c.World.ThinkTime())
-			continue
-		}
-
-		next := map[Partition]int32{}
-		for alive := true; alive && !w.Stopping; {
-			at := w.randomUncompactedPartition()
-			var window []*pendingBatch
-			for range 1 + w.RandIntN(4) {
-				p := c.NewBatch(at, true)
-				p.batch.SetProducer(id, 0, next[at])
-				next[at] += int32(len(p.records))
-				window = append(window, p)
-			}
-
-			alive = c.sendUntilAcked(window)
-			c.SleepUpTo(c.World.ThinkTime())
-		}
-	}
-}
-
-// sendUntilAcked retries a window of batches until all are acknowledged, and returns false if the
-// workload stops first. All earlier batches were acknowledged, so a sequence error for the first
-// batch indicates data loss.
-func (c *Client) sendUntilAcked(window []*pendingBatch) bool {
-	for tries := 0; len(window) > 0; tries++ {
-		if c.World.Stopping && tries > 20 {
-			return false
-		}
-
-		for _, p := range window {
-			p.call = nil
-		}
-		for _, p := range window {
-			if !c.SendBatch(p) {
-				break
-			}
-		}
-
-		window = c.awaitAcks(window)
-		if len(window) == 0 {
-			return true
-		}
-
-		if c.World.OneIn(8) && !c.World.Stopping {
-			c.SleepUpTo(45 * time.Second) // simulate a long client pause
-		}
-		c.SleepUpTo(200 * time.Millisecond)
-	}
-	return true
-}
-
-// awaitAcks reads the responses to a window of batches and returns the unacknowledged batches. As
-// in librdkafka, a success also acknowledges the earlier batches; see CheckImpliedAcks.
-func (c *Client) awaitAcks(window []*pendingBatch) []*pendingBatch {
-	w := c.World
-	oldest := 0 // first unacknowledged batch
-	for i, p := range window {
-		if p.call == nil {
-			break
-		}
-
-		o := c.AwaitProduce(p)
-		switch {
-		case o.Err != nil:
-		case o.Code == 0:
-			w.impliedAcks = append(w.impliedAcks, window[oldest:i]...)
-			w.RecordAck(p, o.Base)
-			oldest = i + 1
-		case i == oldest && !isRetriable(o.Code):
-			w.ReportViolation(world.NoDataLoss, "%s got %v for the next batch in sequence",
-				c.name, kerr.ErrorForCode(o.Code))
-		}
-	}
-	return window[oldest:]
 }
 
 // initProducerID requests a new producer ID.

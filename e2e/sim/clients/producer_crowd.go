@@ -46,25 +46,21 @@ func RunProducerCrowd(c *Client) {
 // runCrowdProducer writes two batches. It sends the second before it reads the response to the
 // first, so that the cause of a rejection can end in between.
 func (c *Client) runCrowdProducer(id int64, at Partition, sequence int32) {
-	first := c.NewBatch(at, true)
-	first.batch.SetProducer(id, 0, sequence)
-	second := c.NewBatch(at, true)
-	second.batch.SetProducer(id, 0, sequence+int32(len(first.records)))
+	p := c.newIdempotentProducer(id)
+	p.next[at] = sequence
+	first := p.nextBatch(at)
+	second := p.nextBatch(at)
 	window := []*pendingBatch{first, second}
 
 	if c.SendBatch(first) {
 		if !c.World.OneIn(promptProducerOneIn) {
 			c.Wait(crowdResponseDelay)
 		}
-
-		// A client that has lost its connection starts again with its oldest batch.
-		if conn := first.call.conn; conn != nil && conn == c.connect(c.Leaders[at]) {
-			c.SendBatch(second)
-		}
-		window = c.awaitAcks(window)
+		p.sendAfter(window[:1], second)
+		window = p.awaitAcks(window)
 	}
 
-	c.sendUntilAcked(window)
+	p.sendUntilAcked(window)
 	for _, node := range c.World.NodeIDs {
 		if conn := c.conns[node]; conn != nil {
 			conn.close()
