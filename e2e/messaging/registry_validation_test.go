@@ -171,6 +171,7 @@ func TestRegistryValidationAcrossNodes(tt *testing.T) {
 	t.cluster.Stop(registryNode)
 	t.expect(batchOfValues(known), "5 []")
 	t.expect(withSequence(0, batchOfValues(unknown)), "-1 [] NOT_ENOUGH_REPLICAS: cannot validate the schemas")
+	t.expect(withSequence(1, batchOfValues(known)), "-1 [] REQUEST_TIMED_OUT: the producer's previous batch")
 	t.expect(withSequence(1, batchOfValues(known)), "-1 [] OUT_OF_ORDER_SEQUENCE_NUMBER")
 	t.set(validationAction, "report")
 	t.expect(withSequence(0, batchOfValues(unknown)), "6 []")

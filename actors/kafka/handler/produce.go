@@ -264,7 +264,7 @@ func (p *produceState) appendTopic(
 			err = p.appendPartition(t, &request.Partitions[k], part)
 		}
 		if err != nil {
-			p.rejections.record(producerOf(request.Partitions[k].Records), err)
+			p.rejections.record(newProducerBatch(t, part.Partition, request.Partitions[k].Records), err)
 			setProduceError(part, err)
 			if t != nil {
 				p.call.pending.BlameTopic(t.ID)
@@ -343,7 +343,7 @@ func (p *produceState) appendPartition(
 	p.counters.Acquire(inflight.Records, 1)
 	p.call.pending.TopicTraffic(t.ID).AddProduced(len(request.Records), int(b.Count()))
 
-	producer := b.ProducerID()
+	sent := newProducerBatch(t, request.Partition, b)
 	join := p.newTxnJoinRequest(b, t, request.Partition)
 	appendRequest := &replica.AppendRequest{
 		Batches:            b,
@@ -351,7 +351,7 @@ func (p *produceState) appendPartition(
 		MinISR:             minISR,
 		UseLogAppendTime:   validator.settings.AppendTime,
 		Rejection:          rejection,
-		MayFollowRejection: p.rejections.mayAwaitRetry(producer),
+		MayFollowRejection: p.rejections.mayAwaitRetry(sent.producer),
 		Transaction:        join,
 		From:               p.call.From,
 		Admin:              p.call.Tenant.Admin,
@@ -364,7 +364,8 @@ func (p *produceState) appendPartition(
 			if a.Err != nil {
 				p.call.pending.BlameTopic(t.ID)
 			}
-			p.rejections.record(producer, a.Err)
+			a.Err = p.rejections.explainGap(sent, a.Err)
+			p.rejections.record(sent, a.Err)
 			p.recordResult(func() {
 				p.setAppendResult(leader.partition, part, a)
 				if a.Err == rejection {

@@ -390,8 +390,11 @@ func TestNotEnoughReplicasPreservesOrder(t *testing.T) {
 	if err := c.setTopicConfig(minISR, "1"); err != nil {
 		t.Fatal(err)
 	}
+	if err := send(1); err != kerr.RequestTimedOut {
+		t.Errorf("second batch: got %v, want REQUEST_TIMED_OUT", err)
+	}
 	if err := send(1); err != kerr.OutOfOrderSequenceNumber {
-		t.Errorf("second batch: got %v, want OUT_OF_ORDER_SEQUENCE_NUMBER", err)
+		t.Errorf("retry of only the second batch: got %v, want OUT_OF_ORDER_SEQUENCE_NUMBER", err)
 	}
 	for sequence := range int32(2) {
 		if err := send(sequence); err != nil {
@@ -425,7 +428,11 @@ func TestBatchRejectedWithoutReplicaPreservesOrder(t *testing.T) {
 	for i, step := range []struct {
 		sequence int32
 		want     *kerr.Error
-	}{{6, kerr.RequestTimedOut}, {5, kerr.RequestTimedOut}, {6, kerr.OutOfOrderSequenceNumber}, {5, nil}, {6, nil}} {
+	}{
+		{6, kerr.RequestTimedOut}, {5, kerr.RequestTimedOut},
+		{6, kerr.RequestTimedOut}, {6, kerr.OutOfOrderSequenceNumber},
+		{5, nil}, {6, nil},
+	} {
 		if err := send(7, step.sequence); err != step.want {
 			t.Fatalf("step %d with sequence %d: got %v, want %v", i, step.sequence, err, step.want)
 		}

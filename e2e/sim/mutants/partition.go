@@ -46,6 +46,18 @@ var partitionMutants = []Mutant{
 		}},
 	},
 	{
+		Name:        "gap-after-rejection",
+		Description: "the batch after a rejected batch gets a sequence error, so librdkafka creates duplicates",
+		Scenario:    "min-isr",
+		MaxSeeds:    60,
+		KnownSeed:   7,
+		Patches: []Patch{{
+			File: "actors/kafka/handler/produce_rejections.go",
+			Old:  `if !slices.ContainsFunc(r.recent, b.follows) {`,
+			New:  `if !slices.ContainsFunc(r.recent, b.follows) || mutant.Enabled("gap-after-rejection") {`,
+		}},
+	},
+	{
 		Name:        "append-at-high-watermark",
 		Description: "a new leader assigns offsets from the high watermark instead of the log end",
 		MaxSeeds:    20,

@@ -17,7 +17,7 @@ var (
 	NoDataLoss = Invariant{
 		Number: 1,
 		Name:   "NoDataLoss",
-		Text:   "an acknowledged record is never lost, reordered, or duplicated for an idempotent producer",
+		Text:   "an acknowledged record is never lost, reordered, or duplicated within a producer epoch",
 	}
 	DurableBeforeAck = Invariant{
 		Number: 2,
