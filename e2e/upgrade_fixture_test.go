@@ -16,6 +16,7 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
@@ -26,6 +27,8 @@ const (
 	fixtureDir = "testdata/upgrade"
 	// basicFixture has only the contents that checkBasicContents reads.
 	basicFixture = "0.1.0.tar.gz"
+	// level1Fixture is the only complete fixture at feature level 1.
+	level1Fixture = "format-10.tar.gz"
 	// fixtureStateFile is the file in an archive that contains its fixtureState.
 	fixtureStateFile = "state.json"
 	// fixtureBulkBytes is the size of a record that is stored in an extent file.
@@ -82,6 +85,7 @@ func checkFixture(t *testing.T, archive string) {
 		upgraded.checkLogin()
 		upgraded.checkOpenTransactionEnds()
 		upgraded.checkMirrorResumes(dir)
+		upgraded.checkDeletionProtection(archive != level1Fixture)
 	}
 	upgraded.checkBasicContents()
 
@@ -344,6 +348,26 @@ func (n fixtureNode) checkMirrorResumes(dir string) {
 	n.run("mirror update origin --source " + source.Addr())
 	n.run("mirror resume origin")
 	n.waitForOutput("consume copied --exit", "before\nafter\n")
+}
+
+// checkDeletionProtection checks that the node has retained the fixture's feature level. Above level
+// 1, the stored protection must hold. At level 1, the setting must be rejected.
+func (n fixtureNode) checkDeletionProtection(isLevelRaised bool) {
+	n.t.Helper()
+	ctx := polltest.Context(n.t)
+
+	if isLevelRaised {
+		if _, err := n.admin.DeleteTopic(ctx, "plain"); !errors.Is(err, kerr.PolicyViolation) {
+			n.t.Errorf("delete the protected topic: got error %v, want %v", err, kerr.PolicyViolation)
+		}
+		return
+	}
+
+	configs := map[string]*string{"troupe.deletion.protection": new("true")}
+	r, err := n.admin.CreateTopic(ctx, 1, 1, configs, "protected")
+	if want := "requires troupe.version 2"; !strings.Contains(r.ErrMessage, want) {
+		n.t.Errorf("create a protected topic: got error %v with message %q, want %q", err, r.ErrMessage, want)
+	}
 }
 
 // checkBasicContents checks the data of writeBasicContents, and that the node accepts a new record.

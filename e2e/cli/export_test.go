@@ -218,6 +218,52 @@ func TestExportAndImportPreserveRandomTopics(t *testing.T) {
 	}
 }
 
+// goldenExportRecords returns the records of the golden exports, given the result of registerSampleSchemas.
+func goldenExportRecords(schemas []sr.SubjectSchema) []*kgo.Record {
+	headers := []kgo.RecordHeader{
+		{Key: "a", Value: []byte("text")}, {Key: "a"}, {Key: "", Value: []byte{}}, {Key: "\xff", Value: []byte{0xfe}},
+	}
+	const idInPayload, idInHeader, guidInHeader = 0, 1, 2
+	records := []*kgo.Record{
+		{Key: []byte("text"), Value: []byte("é\r\n\"😀"), Headers: headers},
+		{Key: []byte{0xff, 1}, Value: []byte{0xfe, 2}},
+		{Key: []byte("tombstone")},
+		{Key: []byte{}, Value: []byte{}},
+		encodeValue(kgo.Record{}, schemas[0], idInPayload),
+		encodeValue(kgo.Record{}, schemas[1], idInHeader),
+		encodeValue(kgo.Record{}, schemas[2], guidInHeader),
+	}
+
+	for i, r := range records {
+		r.Partition = int32(i % 2) // The third partition is empty.
+		r.Timestamp = time.UnixMilli(1_600_000_000_001 + int64(i))
+	}
+	return records
+}
+
+// Users store exports, so every build must import those of all releases.
+func TestImportReadsGoldenExport(t *testing.T) {
+	s := startRegistryShell(t)
+	s.register("other", `"long"`) // The exported IDs must be translated.
+
+	s.mustRun("", "topic import copy testdata/golden/export-1.jsonl")
+
+	registered := s.callRegistry("GET /schemas")
+	schemas := s.registerSampleSchemas("copy")
+	if s.callRegistry("GET /schemas") != registered {
+		t.Errorf("the import did not register all schemas: %s", registered)
+	}
+	got, want := byPartition(s.readAll("copy")), byPartition(goldenExportRecords(schemas))
+	if !reflect.DeepEqual(got, want) {
+		t.Errorf("got\n%v\nwant\n%v", got, want)
+	}
+	s.checkCommands(
+		expect{line: "topic list copy --format json", out: `"partitions": 3`},
+		expect{line: "config describe topic copy", out: "retention.ms -1"},
+		expect{line: "config describe topic copy", out: "max.message.bytes 2000000"},
+	)
+}
+
 func TestImportRefusesBeforeWriting(t *testing.T) {
 	s := startRegistryShell(t)
 	s.mustRun("", "topic create t -p 2 --set retention.ms=-1")
