@@ -46,9 +46,7 @@ func (r *Run) applyDamage(f *Fault, phase faultPhase) {
 
 	random := rand.New(rand.NewPCG(math.Float64bits(f.Strength), 0))
 	for _, n := range f.Nodes {
-		// The previous release quarantines a damaged replica, which only a minority may suffer.
-		mustStayIntact := r.builds != nil && n != 1+r.episodes%r.nodes()
-		if mustStayIntact || r.powerOffCount[n] > 0 {
+		if r.powerOffCount[n] > 0 {
 			continue
 		}
 

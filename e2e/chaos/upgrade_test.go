@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
-	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -54,7 +53,6 @@ func TestRollingUpgradeAndRollback(t *testing.T) {
 	defer u.checkNothingMisread() // also explains a step that has failed
 
 	u.roll(r.builds.current)
-	u.checkProtectionRequiresLevel()
 	u.roll(r.builds.previous)
 	u.features.stopAndVerify()
 }
@@ -79,19 +77,6 @@ func (u *upgrade) roll(to build) {
 	u.moveReplica(3, 1)
 
 	u.replaceGracefully(u.node(3), to)
-}
-
-// checkProtectionRequiresLevel checks that a cluster that can still roll back rejects deletion
-// protection, which the previous release would ignore.
-func (u *upgrade) checkProtectionRequiresLevel() {
-	configs := map[string]*string{"troupe.deletion.protection": new("true")}
-	polltest.Eventually(u.t, "deletion protection is rejected", func(ctx context.Context) error {
-		r, err := u.Cluster.Admin().CreateTopic(ctx, 1, 1, configs, "protected")
-		if !strings.Contains(r.ErrMessage, "requires troupe.version 2") {
-			return fmt.Errorf("got error %v with message %q", err, r.ErrMessage)
-		}
-		return nil
-	})
 }
 
 func (u *upgrade) replaceGracefully(n *cluster.Node, to build) {

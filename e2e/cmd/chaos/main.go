@@ -32,7 +32,7 @@ The run verifies that:
   - damaged entries are repaired, so that "troupe storage verify" passes on every node
 
 Damage affects the committed entries of running and stopped nodes, and leaves each entry an intact
-copy. With --mixed-builds, it affects one node per episode, whose replicas may be quarantined.
+copy.
 
 The cluster also backs up continuously, and is mirrored by a standby whose nodes are killed. Each
 episode ends with a promotion, and with restores of points from during and after the faults. Their
