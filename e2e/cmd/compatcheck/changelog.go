@@ -7,7 +7,7 @@ import (
 )
 
 // upgradeHeading precedes the abbreviated commit in the heading of a release's upgrade steps.
-const upgradeHeading = "Upgrade from "
+const upgradeHeading = "Before you upgrade from "
 
 var (
 	markdownHeading = regexp.MustCompile(`(?m)^#+ `)

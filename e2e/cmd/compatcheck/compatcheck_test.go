@@ -11,7 +11,7 @@ const sampleRelease = "0123456789abcdef0123456789abcdef01234567"
 
 // sampleFiles is a small repository with one example of everything that the checks read.
 var sampleFiles = map[string]string{
-	"CHANGELOG.md": "# Changelog\n\n### Upgrade from 012345678\n\nSTEPS\n\n### Upgrade from fedcba987\n\nOLD STEPS\n",
+	"CHANGELOG.md": "# Changelog\n\n### Before you upgrade from 012345678\n\nSTEPS\n\n### Before you upgrade from fedcba987\n\nOLD STEPS\n",
 
 	"actors/node/testdata/messages/ping.json": `{"A":1}`,
 	"e2e/testdata/upgrade/0.1.0.tar.gz":       "archive",
