@@ -14,8 +14,7 @@ type Chunk struct {
 	Seq         uint64            // sequence number, counted from the request's Seq
 	Unavailable bool              // the source cannot serve the requested range
 	First       uint64            // index of the first entry
-	// Committed confirms that the entries of a repair are committed. A source of the previous release
-	// never sets it.
+	// Committed confirms that the entries of a repair are committed.
 	Committed bool
 	// StartTerm is set in a repair if the source has deleted the requested entry. It is the term of
 	// the entry before First, where the source's log starts.

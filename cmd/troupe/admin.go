@@ -101,17 +101,9 @@ func (a *adminClient) requestStream(ctx context.Context, method, path string, q 
 // request returns a 200 response or an error. For cluster-wide operations, it tries the next address
 // if a node is unreachable or hung. It never repeats a mutating request that a node may have executed.
 func (a *adminClient) request(ctx context.Context, method, path string, q url.Values) (*http.Response, error) {
-	resp, _, err := a.requestFromAnyNode(ctx, method, path, q)
-	return resp, err
-}
-
-// requestFromAnyNode is like request, but also returns the node that responded.
-func (a *adminClient) requestFromAnyNode(
-	ctx context.Context, method, path string, q url.Values,
-) (*http.Response, *adminEndpoint, error) {
 	s, err := a.settings()
 	if err != nil {
-		return nil, nil, runtimeError{err}
+		return nil, runtimeError{err}
 	}
 
 	// Another node would answer a node-specific request, such as a readiness check, about itself.
@@ -119,7 +111,6 @@ func (a *adminClient) requestFromAnyNode(
 	if !clusterWide {
 		s.Addresses = s.Addresses[:1]
 	}
-	declaresNodesLost := path == "/admin/recover" || path == "/admin/replace"
 	if len(q) > 0 {
 		path += "?" + q.Encode()
 	}
@@ -128,28 +119,20 @@ func (a *adminClient) requestFromAnyNode(
 	for _, address := range responsiveFirst(ctx, s) {
 		e, err := newAdminEndpoint(s, address, cmp.Or(a.responseTimeout, defaultResponseTimeout))
 		if err != nil {
-			return nil, nil, err
+			return nil, err
 		}
 		e.body = a.body
 
-		// The check is repeated for each request, because a failover changes the node.
-		var resp *http.Response
-		if declaresNodesLost {
-			err = checkDetectsMismatches(ctx, e)
-		}
+		resp, err := e.request(ctx, method, path)
 		if err == nil {
-			resp, err = e.request(ctx, method, path)
-		}
-
-		if err == nil {
-			return resp, e, nil
+			return resp, nil
 		}
 		if ctx.Err() != nil || !canFailOver(method, err) {
-			return nil, nil, runtimeError{err}
+			return nil, runtimeError{err}
 		}
 		failures = append(failures, err)
 	}
-	return nil, nil, runtimeError{errors.Join(failures...)}
+	return nil, runtimeError{errors.Join(failures...)}
 }
 
 // canFailOver reports whether a failed request was never sent, or is a read that received no response.

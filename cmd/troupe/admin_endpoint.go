@@ -35,8 +35,7 @@ const maxErrorBodyBytes = 1 << 20
 var (
 	// errNoResponse indicates that the node returned no HTTP response.
 	errNoResponse = errors.New("no response from node")
-	// errUnsupported indicates that the node serves the path, but not the method.
-	errUnsupported   = errors.New("the node does not support this request; it may be running an older version")
+	// errHTTPSRequired indicates that the node received a plaintext request on a TLS port.
 	errHTTPSRequired = errors.New("the node requires TLS: use an https:// address")
 )
 
@@ -116,21 +115,6 @@ func (e *adminEndpoint) getJSON(ctx context.Context, path string, result any) er
 	}
 	defer resp.Body.Close()
 	return json.NewDecoder(resp.Body).Decode(result)
-}
-
-// servesPath reports whether the node has a route for path. No route accepts the OPTIONS method, so
-// the request needs no credentials and executes nothing.
-func (e *adminEndpoint) servesPath(ctx context.Context, path string) (bool, error) {
-	resp, err := e.request(ctx, http.MethodOptions, path)
-	switch {
-	case err == nil:
-		return true, resp.Body.Close()
-	case errors.Is(err, errUnsupported):
-		return true, nil
-	case errors.As(err, new(notFoundError)):
-		return false, nil
-	}
-	return false, err
 }
 
 // attempt sends the request. If its credentials are missing or insufficient, it retries with the
@@ -244,7 +228,7 @@ func (e *adminEndpoint) statusError(resp *http.Response) error {
 	case http.StatusNotFound:
 		return notFoundError(message)
 	case http.StatusMethodNotAllowed:
-		return errUnsupported
+		return errors.New("the node does not support this request; it may be running an older version")
 	case http.StatusUnauthorized:
 		switch {
 		case resp.Request.Header.Get("Authorization") != "": // Credentials were sent, so no hint applies.

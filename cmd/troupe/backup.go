@@ -229,7 +229,7 @@ func backupOperation(a *adminClient, path, outcome string, params *pflag.FlagSet
 		params.VisitAll(func(f *pflag.Flag) {
 			if list, ok := f.Value.(pflag.SliceValue); ok {
 				q[f.Name] = list.GetSlice()
-			} else if f.Changed || f.DefValue == "true" { // The node's default can differ during an upgrade.
+			} else if f.Changed {
 				q.Set(f.Name, f.Value.String())
 			}
 		})

@@ -123,7 +123,7 @@ func TestBackupStatusUsesFormerOwnerIDs(t *testing.T) {
 
 func TestBackupCreateFailsForPartialPointByDefault(t *testing.T) {
 	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		failure := ifElse(r.FormValue("require-complete") == "true", "the point is partial", "")
+		failure := ifElse(r.FormValue("require-complete") != "false", "the point is partial", "")
 		fmt.Fprintf(w, `{"report":{"point":{"id":"p","partial":true}},"error":%q}`, failure)
 	}))
 	defer node.Close()

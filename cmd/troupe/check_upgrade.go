@@ -6,7 +6,6 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"os"
 	"path/filepath"
@@ -21,30 +20,28 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/broker/startup"
 	"github.com/troupe-mq/troupe/actors/security/authn"
-	"github.com/troupe-mq/troupe/actors/telemetry"
 	"github.com/troupe-mq/troupe/actors/web/httpauth"
 	"github.com/troupe-mq/troupe/cmd/troupe/internal/config"
 	"github.com/troupe-mq/troupe/protocol/adminapi"
-	"github.com/troupe-mq/troupe/protocol/configdef"
 )
 
 const downtimeUpgradeSteps = "once all have stopped, install this binary and start them. See " +
 	"https://github.com/troupe-mq/troupe/blob/main/docs/guides/upgrades.md#upgrade-with-downtime"
 
 // checkUpgrade implements `troupe server --check-upgrade`. It reports whether the configured node
-// could restart with this build while the other nodes keep running, and what would change.
-// listeners and configErr are the results of the startup checks. An empty address selects the node
-// itself.
+// could restart with this build while the other nodes keep running. listeners and configErr are
+// the results of the startup checks. An empty address selects the node itself.
 func checkUpgrade(
 	c *cobra.Command, cfg *config.Config, address string, listeners startup.Result, configErr error,
 ) error {
 	cluster, err := queryCluster(c.Context(), cfg, address)
-	if err != nil {
-		return errors.Join(invalidConfiguration(configErr), runtimeError{fmt.Errorf(
-			"cannot check the cluster; run this command while the node is running, or pass the --address of "+
-				"another node: %w", err)})
+	if err != nil && !errors.Is(err, errNoVersions) {
+		err = fmt.Errorf("cannot check the cluster; run this command while the node is running, or pass the "+
+			"--address of another node: %w", err)
 	}
-	printChangedBehavior(c.OutOrStdout(), cluster.generation, cfg, listeners)
+	if err != nil {
+		return errors.Join(invalidConfiguration(configErr), runtimeError{err})
+	}
 
 	// The running node has locked its store, so it must supply what a starting node reads there.
 	contentsErr := listeners.Protection.CheckContents(func() (bool, error) {
@@ -53,7 +50,7 @@ func checkUpgrade(
 	configErr = invalidConfiguration(errors.Join(configErr, contentsErr, checkDataDir(cfg, address == "")))
 
 	peers := slices.DeleteFunc(cluster.Nodes, func(n adminapi.NodeVersion) bool { return n.ID == cfg.NodeID })
-	err = cmp.Or(cluster.checkLevels(), checkPeers(peers, downtimeUpgradeSteps), cluster.checkRunning(peers))
+	err = cmp.Or(cluster.checkLevels(), checkPeers(peers, downtimeUpgradeSteps), checkRunning(peers))
 	if err != nil {
 		return errors.Join(configErr, runtimeError{err})
 	}
@@ -85,30 +82,20 @@ func checkDataDir(cfg *config.Config, isServing bool) error {
 	return nil
 }
 
-// checkRunning returns an error if a node is or may be down, because its version is then unknown.
-func (c runningCluster) checkRunning(nodes []adminapi.NodeVersion) error {
-	if c.unlistedErr != nil {
-		return fmt.Errorf("cannot check the other nodes without the cluster status; set TROUPE_ADMIN_TOKEN, or use "+
-			"a profile that may read it: %w", c.unlistedErr)
-	}
-
+// checkRunning returns an error if a node is down, because its version is then unknown.
+func checkRunning(nodes []adminapi.NodeVersion) error {
 	var down []string
 	for _, n := range nodes {
 		if n.MaxPeerProtocol == 0 {
-			down = append(down, nodeName(n.ID))
+			down = append(down, fmt.Sprintf("node %d", n.ID))
 		}
 	}
 
-	names := strings.Join(down, ", ")
-	switch {
-	case down == nil:
+	if down == nil {
 		return nil
-	case c.generation == generationProtocol3:
-		return fmt.Errorf("cannot check the version of %s, because %s. A rolling upgrade from its build is not "+
-			"possible. Instead, stop all nodes together, which preserves their data: %s",
-			names, mistakesUpgradeForOutage, downtimeUpgradeSteps)
 	}
-	return fmt.Errorf("cannot check the version of %s: start every node, then repeat the check", names)
+	return fmt.Errorf("cannot check the version of %s: start every node, then repeat the check",
+		strings.Join(down, ", "))
 }
 
 // queryCluster uses the credentials of the other admin commands, or the node's admin token.
@@ -126,7 +113,7 @@ func queryCluster(ctx context.Context, cfg *config.Config, address string) (runn
 	if err != nil {
 		return runningCluster{}, err
 	}
-	return fetchRunningCluster(ctx, e)
+	return fetchRunningCluster(ctx, e, downtimeUpgradeSteps)
 }
 
 // userQueryTimeout limits the attempts of hasUsers on each listener.
@@ -166,60 +153,4 @@ func queryUsers(ctx context.Context, opts []kgo.Opt) (found bool, err error) {
 		return false, err
 	}
 	return len(resp.Results) > 0, kerr.ErrorForCode(resp.ErrorCode)
-}
-
-// behaviorChange describes how this build treats a valid configuration, and the first generation
-// that does so.
-type behaviorChange struct {
-	since   generation
-	applies bool
-	text    string
-}
-
-// printChangedBehavior prints the changes that affect a node which now runs the given generation.
-// listeners is the result of the startup checks.
-func printChangedBehavior(out io.Writer, running generation, cfg *config.Config, listeners startup.Result) {
-	servesAnonymousHTTP := len(listeners.Anonymous) > 0 && cfg.AdminToken == ""
-	hasAuthenticatedListener := len(listeners.Anonymous) < len(cfg.Listeners)
-	hasExternalAnonymousListener := slices.ContainsFunc(listeners.Anonymous, func(l startup.Listener) bool {
-		return !startup.IsLoopback(l.Listen)
-	})
-
-	for _, change := range []behaviorChange{
-		{
-			since:   generationProtocol4,
-			applies: hasExternalAnonymousListener && hasAuthenticatedListener && !cfg.AllowAnonymousHTTP,
-			text: "remote clients of /metrics, the admin API and the schema registry must log in, because a listener " +
-				"requires authentication; see metrics.allow.anonymous and http.allow.anonymous",
-		},
-		{
-			since: generationProtocol4, applies: listeners.RejectPeers,
-			text: "while this secured node is the only member, other nodes can join it only with peer TLS or " +
-				"peer.allow.anonymous",
-		},
-		{
-			since: generationCurrent, applies: listeners.Secured && servesAnonymousHTTP,
-			text: "this node is secured, so a local address may no longer authorize changes in the admin API and the " +
-				"console; run commands as the node's user, or log in",
-		},
-		{
-			since:   generationCurrent,
-			applies: !strings.EqualFold(cfg.Kafka[configdef.RaiseTwoReplicas], "false"),
-			text: "a reassignment down to two replicas is rejected, unless " + configdef.RaiseTwoReplicas +
-				" is false",
-		},
-		{
-			since: generationCurrent, applies: cfg.Telemetry.Partitions == string(telemetry.Auto),
-			text: "metrics that no dashboard or alert uses have no topic and partition labels, unless " +
-				"metrics.partitions is partitions",
-		},
-		{
-			since: generationCurrent, applies: cfg.Telemetry.BufferTraces || telemetryOptions(cfg).ExportEnabled(),
-			text: "tracing is limited by trace.batches.per.second",
-		},
-	} {
-		if change.applies && running < change.since {
-			fmt.Fprintln(out, "changed:", change.text)
-		}
-	}
 }

@@ -11,7 +11,6 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 
@@ -27,17 +26,24 @@ import (
 	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
-// serveRoutes serves each body as JSON at its path, and returns the server's URL. A nil body
-// requires credentials.
+// runWithOutput returns the output of a command, followed by its error.
+func runWithOutput(args ...string) (output string, code int) {
+	c, out := rootCommand(), &strings.Builder{}
+	c.SetOut(out)
+	c.SetErr(out)
+	ran, err := run(c, args)
+	if err != nil {
+		return out.String() + err.Error(), exitCode(ran, err)
+	}
+	return out.String(), 0
+}
+
+// serveRoutes serves each body as JSON at its path, and returns the server's URL.
 func serveRoutes(t *testing.T, bodies map[string]any) string {
 	t.Helper()
 	m := http.NewServeMux()
 	for path, body := range bodies {
 		m.HandleFunc("GET "+path, func(w http.ResponseWriter, _ *http.Request) {
-			if body == nil {
-				http.Error(w, "authentication required", http.StatusUnauthorized)
-				return
-			}
 			_ = json.NewEncoder(w).Encode(body) // The client reports a truncated response.
 		})
 	}
@@ -77,10 +83,6 @@ func usedDataDir(t *testing.T) string {
 	return dir
 }
 
-var oldStatus = adminapi.ClusterStatus{Nodes: []adminapi.NodeHealth{
-	{ID: 0, Up: true, Version: "old"}, {ID: 1, Up: true, Version: "old"},
-}}
-
 func TestCheckUpgradeAndHookRejectIncompatibleCluster(t *testing.T) {
 	own := transport.LocalVersion("").MaxProtocol
 	const down = 0
@@ -88,36 +90,17 @@ func TestCheckUpgradeAndHookRejectIncompatibleCluster(t *testing.T) {
 		routes   map[string]any
 		replicas int    // of the Helm release; the default is 3
 		want     string // in the error; empty if the upgrade is possible
-		// hookAllows is set if the hook leaves the problem to its can-restart check.
+		// hookAllows is set if the hook leaves the problem to its can-restart check, or restarts the only broker.
 		hookAllows bool
 	}{
-		"same protocol":     {routes: versionRoutes(1, own, own)},
-		"single node":       {routes: versionRoutes(1, 3), replicas: 1},
-		"one old peer":      {routes: versionRoutes(1, own, 3), want: "node 1 uses peer protocol 3 (build v0)"},
-		"newer level":       {routes: versionRoutes(99, own, own), want: "a build that supports 99"},
-		"peer is down":      {routes: versionRoutes(1, own, down), want: "version of node 1", hookAllows: true},
-		"other HTTP server": {want: "not the HTTP address of a Troupe node"},
-		"previous release": {
-			routes: map[string]any{"/readyz": "", "/debug/progress": nil, "/admin/status": oldStatus},
-		},
-		"previous release without credentials": {
-			routes: map[string]any{"/readyz": "", "/debug/progress": nil, "/admin/status": nil},
-			want:   "cannot check the other nodes", hookAllows: true,
-		},
-		"protocol 3 beside upgraded nodes": {
-			routes: map[string]any{"/readyz": "", "/admin/status": adminapi.ClusterStatus{
-				Nodes: []adminapi.NodeHealth{{ID: 0, Up: true}, {ID: 1}, {ID: 2}},
-			}},
-			replicas: 1, want: "reports upgraded nodes as down", hookAllows: true,
-		},
-		"protocol 3": {
-			routes: map[string]any{"/readyz": "", "/admin/status": oldStatus},
-			want:   "node 1 uses peer protocol 3 (build old)\nInstead, stop all nodes together",
-		},
-		"protocol 3 without credentials": {
-			routes: map[string]any{"/readyz": "", "/admin/status": nil},
-			want:   "the responding node uses peer protocol 3",
-		},
+		"same protocol": {routes: versionRoutes(1, own, own)},
+		"single node":   {routes: versionRoutes(1, 3), replicas: 1},
+		"one old peer":  {routes: versionRoutes(1, own, 3), want: "node 1 uses peer protocol 3 (build v0)"},
+		"newer level":   {routes: versionRoutes(99, own, own), want: "a build that supports 99"},
+		"peer is down":  {routes: versionRoutes(1, own, down), want: "version of node 1", hookAllows: true},
+		"old build":     {want: "too old for a rolling upgrade"},
+		"two old nodes": {replicas: 2, want: "stop all nodes together"},
+		"one old node":  {replicas: 1, want: "stop all nodes together", hookAllows: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			output, code := runCheckUpgrade(t, test.routes)
@@ -167,25 +150,11 @@ func TestCheckUpgradeReportsConfigurationAndCluster(t *testing.T) {
 	if code != exitConfig || strings.Contains(output, "can join") {
 		t.Errorf("got exit code %d and %q, want a rejected configuration", code, output)
 	}
-}
 
-func TestCheckUpgradeReportsChangedBehavior(t *testing.T) {
-	const localChanges, peers = "a local address may no longer", "other nodes can join it only"
-	const metrics = "unless metrics.partitions is partitions"
-	for name, test := range map[string]struct {
-		routes map[string]any
-		want   []string
-	}{
-		"current":          {versionRoutes(1, 4), nil},
-		"previous release": {map[string]any{"/readyz": "", "/debug/progress": nil}, []string{localChanges, metrics}},
-		"protocol 3":       {map[string]any{"/readyz": ""}, []string{localChanges, peers, metrics}},
-	} {
-		output, _ := runCheckUpgrade(t, test.routes, "--set=replication.factor.raise.enable=false",
-			"--set=authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer")
-		isMissing := func(text string) bool { return !strings.Contains(output, text) }
-		if strings.Count(output, "changed: ") != len(test.want) || slices.ContainsFunc(test.want, isMissing) {
-			t.Errorf("%s: got %q, want the changes %q", name, output, test.want)
-		}
+	output, code = runCheckUpgrade(t, nil, "--set=audit.allowed.operations=x")
+	hasBoth = strings.Contains(output, "audit.allowed.operations") && strings.Contains(output, "too old")
+	if code == 0 || !hasBoth {
+		t.Errorf("beside an old build: got exit code %d and %q, want both errors", code, output)
 	}
 }
 

@@ -124,8 +124,12 @@ func (u *upgradeCheck) checkVersions(ctx context.Context) error {
 	}
 	e.transport.Proxy = nil
 
-	cluster, err := fetchRunningCluster(ctx, e)
+	// Restarting the only broker stops the whole cluster, so it needs no compatible peer.
+	isOnlyBroker := u.rollout.To == 1
+	cluster, err := fetchRunningCluster(ctx, e, downtimeRolloutSteps)
 	switch {
+	case errors.Is(err, errNoVersions) && !isOnlyBroker:
+		return err
 	case err != nil && u.needsCluster():
 		return u.errUnsafeRestart(err)
 	case err != nil:
@@ -134,8 +138,7 @@ func (u *upgradeCheck) checkVersions(ctx context.Context) error {
 
 	peers := slices.DeleteFunc(cluster.Nodes, func(n adminapi.NodeVersion) bool {
 		_, isReady := u.rollout.Ready[int(n.ID)]
-		isOnlyBroker := u.rollout.To == 1
-		return isOnlyBroker || !isReady && n.ID != unknownNode
+		return isOnlyBroker || !isReady
 	})
 	return cmp.Or(cluster.checkLevels(), checkPeers(peers, downtimeRolloutSteps))
 }

@@ -100,18 +100,7 @@ func (m mirrorClient) Attach(ctx context.Context, name string, all ...mirror.Att
 	for _, a := range all {
 		body.Topics = append(body.Topics, adminapi.MirrorAttachment(a))
 	}
-	err := m.post(ctx, "attach-topics", name, body, &struct{}{})
-	if !errors.As(err, new(notFoundError)) && !errors.Is(err, errUnsupported) {
-		return err
-	}
-
-	// The previous release attaches only one topic per request.
-	for _, a := range body.Topics {
-		if err := m.post(ctx, "attach", name, a, &struct{}{}); err != nil {
-			return err
-		}
-	}
-	return nil
+	return m.post(ctx, "attach-topics", name, body, &struct{}{})
 }
 
 func (m mirrorClient) Recopy(ctx context.Context, name, topic string, partition int32) error {

@@ -160,21 +160,20 @@ func TestMirrorClientRetriesAtRateLimit(t *testing.T) {
 	checkLine(t, "mirror pause m --address "+s.URL, "")
 }
 
-func TestMirrorAttachFallsBackToOneRequestPerTopic(t *testing.T) {
+func TestMirrorAttachSendsOneRequest(t *testing.T) {
 	t.Setenv("TROUPE_PROFILES", filepath.Join(t.TempDir(), "profiles.yaml"))
-	for route, want := range map[string]int32{"POST /admin/mirror/attach-topics": 1, "POST /admin/mirror/attach": 3} {
-		var requests atomic.Int32
-		node := http.NewServeMux()
-		node.HandleFunc(route, func(w http.ResponseWriter, _ *http.Request) {
-			requests.Add(1)
-			fmt.Fprint(w, "{}")
-		})
-		server := httptest.NewServer(node)
-		t.Cleanup(server.Close)
+	var requests atomic.Int32
+	node := http.NewServeMux()
+	node.HandleFunc("POST /admin/mirror/attach-topics", func(w http.ResponseWriter, _ *http.Request) {
+		requests.Add(1)
+		fmt.Fprint(w, "{}")
+	})
+	server := httptest.NewServer(node)
+	t.Cleanup(server.Close)
 
-		err := mirrorClient{&adminClient{address: server.URL}}.Attach(t.Context(), "m", make([]mirror.Attachment, 3)...)
-		if err != nil || requests.Load() != want {
-			t.Errorf("%s: got %d requests and %v, want %d", route, requests.Load(), err, want)
-		}
+	err := mirrorClient{&adminClient{address: server.URL}}.Attach(t.Context(), "m", make([]mirror.Attachment, 3)...)
+
+	if err != nil || requests.Load() != 1 {
+		t.Errorf("got %d requests and %v, want 1", requests.Load(), err)
 	}
 }

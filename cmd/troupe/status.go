@@ -34,24 +34,17 @@ type statusResponse struct {
 	raw json.RawMessage // includes the fields that only a newer node knows
 }
 
-// UnmarshalJSON implements json.Unmarshaler.
-func (r *statusResponse) UnmarshalJSON(body []byte) error {
-	r.raw = slices.Clone(body)
-	return json.Unmarshal(body, &r.ClusterStatus)
-}
-
-// fetchStatus returns the cluster status. It does not trust an incompatible node's report that
-// another node is down.
 func (a *adminClient) fetchStatus(ctx context.Context) (status statusResponse, err error) {
-	resp, e, err := a.requestFromAnyNode(ctx, http.MethodGet, "/admin/status", nil)
+	body, err := a.requestBytes(ctx, http.MethodGet, "/admin/status", nil)
 	if err != nil {
 		return status, err
 	}
-	defer resp.Body.Close()
-	if err := json.NewDecoder(resp.Body).Decode(&status); err != nil {
+
+	status.raw = body
+	if err := json.Unmarshal(body, &status.ClusterStatus); err != nil {
 		return status, runtimeError{err}
 	}
-	return verifyOutages(ctx, e, status)
+	return status, nil
 }
 
 // printStatus prints a summary of cluster health.

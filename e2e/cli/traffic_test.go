@@ -155,7 +155,7 @@ func TestTopicUsageIsProjectedAndSurvivesRestart(t *testing.T) {
 	s.awaitOutput(expect{line: "topic list orders --format json", out: `"last_write": "2`})
 }
 
-func TestTrafficOfOlderBrokerIsReportedAsUnknown(t *testing.T) {
+func TestTrafficOfKafkaBrokerIsReportedAsUnknown(t *testing.T) {
 	s := shell{t: t, cluster: inprocess.Start(t, troupetest.Nodes(1), troupetest.Topic("orders", 1))}
 	s.cluster.ControlKey(kmsg.DescribeCluster.Int16(), func(r kmsg.Request) (kmsg.Response, error, bool) {
 		s.cluster.KeepControl()

@@ -1,7 +1,6 @@
 package adminclient
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -12,11 +11,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/troupe-mq/troupe/actors/monitoring/traffic"
-	"github.com/troupe-mq/troupe/storage/panics"
 )
 
-// ErrTrafficUnsupported reports that no broker knows traffic queries.
-var ErrTrafficUnsupported = errors.New("no broker reports its traffic (Kafka or an older version of Troupe)")
+var errTrafficUnsupported = errors.New("no broker reports its traffic, which requires Troupe")
 
 // trafficTimeout leaves a command or page time for its other requests if a broker does not respond.
 const trafficTimeout = 6 * time.Second
@@ -31,57 +28,23 @@ func (cl Client) Traffic(ctx context.Context, q traffic.Query) (report traffic.R
 
 	ctx, cancel := context.WithTimeout(ctx, trafficTimeout)
 	defer cancel()
-	value, brokers, err := requestTraffic(ctx, cl.Raw, query)
+
+	request := kmsg.NewPtrDescribeClusterRequest()
+	request.UnknownTags.Set(traffic.Tag, query)
+	resp, err := request.RequestWith(ctx, cl.Raw)
+	if err == nil {
+		err = kerr.ErrorForCode(resp.ErrorCode)
+	}
 	if err != nil {
 		return report, err
 	}
-	if value == nil {
-		value = cl.requestTrafficFromAll(ctx, brokers, query)
-	}
-	if value == nil {
-		return report, cmp.Or(ctx.Err(), ErrTrafficUnsupported)
-	}
 
+	value := traffic.FindTag(&resp.UnknownTags)
+	if value == nil {
+		return report, errTrafficUnsupported
+	}
 	if err := json.Unmarshal(value, &report); err != nil {
 		return traffic.Report{}, fmt.Errorf("decode traffic report: %w", err)
 	}
 	return report, report.Err()
-}
-
-// requestTraffic returns the encoded report, which is nil if the broker does not know the query.
-func requestTraffic(
-	ctx context.Context, to kmsg.Requestor, query []byte,
-) (report []byte, brokers []kmsg.DescribeClusterResponseBroker, err error) {
-	request := kmsg.NewPtrDescribeClusterRequest()
-	request.UnknownTags.Set(traffic.Tag, query)
-	resp, err := request.RequestWith(ctx, to)
-	if err != nil {
-		return nil, nil, err
-	}
-	return traffic.FindTag(&resp.UnknownTags), resp.Brokers, kerr.ErrorForCode(resp.ErrorCode)
-}
-
-// requestTrafficFromAll returns the encoded report of any broker, or nil. During an upgrade, only
-// some brokers know the query.
-func (cl Client) requestTrafficFromAll(
-	ctx context.Context, brokers []kmsg.DescribeClusterResponseBroker, query []byte,
-) []byte {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-
-	reports := make(chan []byte, len(brokers))
-	var wg panics.Group
-	for _, b := range brokers {
-		wg.Go(func() {
-			// The report itself names the brokers that fail.
-			if report, _, _ := requestTraffic(ctx, cl.Raw.Broker(int(b.NodeID)), query); report != nil {
-				reports <- report
-				cancel()
-			}
-		})
-	}
-
-	wg.Wait()
-	close(reports)
-	return <-reports
 }

@@ -10,7 +10,7 @@ import (
 )
 
 // Tag is a private tagged field of DescribeCluster (ADR 30). Its value is a JSON Query in the
-// request, and a JSON Report in the response. Kafka and older nodes respond without it.
+// request, and a JSON Report in the response. Kafka responds without it.
 const Tag = 29310
 
 // FindTag returns the value of Tag, or nil.

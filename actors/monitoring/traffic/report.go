@@ -36,7 +36,7 @@ type ReplicaSize struct {
 
 // Report is the cluster's response to a Query.
 type Report struct {
-	// Missing lists the nodes that are down, too slow or too old to report. Their traffic is omitted.
+	// Missing lists the nodes that are down or too slow to report. Their traffic is omitted.
 	Missing []int32 `json:"Missing,omitempty"`
 	// Since is the latest start of a reporting node. Earlier reads and writes may be unknown.
 	Since time.Time `json:"Since"`
@@ -126,7 +126,7 @@ func (r Report) Err() error {
 	for i, id := range r.Missing {
 		nodes[i] = "node " + strconv.Itoa(int(id))
 	}
-	return fmt.Errorf("no report from %s (down, overloaded or running an older version)", strings.Join(nodes, ", "))
+	return fmt.Errorf("no report from %s (down or overloaded)", strings.Join(nodes, ", "))
 }
 
 // Usage returns the usage of a topic. Its sizes are Unknown if the report lacks the topic.

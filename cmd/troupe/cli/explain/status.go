@@ -48,12 +48,8 @@ func (source StatusSource) statusOf(ctx context.Context, c *cobra.Command, clust
 	// may be isolated, which only the survey can detect.
 	status := source.request(ctx, c)
 	lacksQuorum := diagnosis.Has(CausesOf(status.Findings), diagnosis.QuorumLost, diagnosis.QuorumUnreachable)
-	switch {
-	case status.ClusterID != clusterID:
+	if status.ClusterID != clusterID || lacksQuorum {
 		return adminapi.ClusterStatus{}
-	case lacksQuorum:
-		isDiagnosis := func(f adminapi.Finding) bool { return !isUnverifiedOutage(f) }
-		return adminapi.ClusterStatus{Findings: slices.DeleteFunc(status.Findings, isDiagnosis)}
 	}
 	return status
 }
@@ -200,7 +196,7 @@ func (s *clusterSurvey) mergeCauses(observed []Cause, nodes []int32, isRelevant 
 		return f.Code == diagnosis.NoLeader
 	})
 
-	return s.withSafeRemedies(append(known, slices.DeleteFunc(observed, func(f Cause) bool {
+	return append(known, slices.DeleteFunc(observed, func(f Cause) bool {
 		switch f.Code {
 		case diagnosis.NoLeader:
 			if hasUnusableReplica && !isElecting {
@@ -212,7 +208,7 @@ func (s *clusterSurvey) mergeCauses(observed []Cause, nodes []int32, isRelevant 
 			return isCovered(f, known, diagnosis.ReplicaLagging, diagnosis.BacklogGrowing, diagnosis.RecoveryStalled)
 		}
 		return isCovered(f, known, f.Code)
-	})...))
+	})...)
 }
 
 // isCovered reports whether f is specific to nodes, each of which has a finding in others with one

@@ -1,8 +1,6 @@
 package explain
 
 import (
-	"fmt"
-	"strings"
 	"testing"
 
 	"github.com/troupe-mq/troupe/actors/monitoring/diagnosis"
@@ -25,24 +23,5 @@ func TestNodeThatReportsMismatchIsNotDown(t *testing.T) {
 
 	if len(causes) != 1 || causes[0].Code != "incompatible-version" {
 		t.Errorf("got %+v, want only the mismatch", causes)
-	}
-}
-
-func TestUnverifiedOutageHasNoDestructiveRemedy(t *testing.T) {
-	for code, down := range map[diagnosis.Code][]int32{diagnosis.NodeDown: {3}, diagnosis.QuorumLost: {2, 3}} {
-		s := newSurvey()
-		s.Voters = s.nodeIDs()
-		for _, id := range down {
-			s.Nodes[id-1] = diagnosis.Node{ID: id, Refused: true}
-		}
-		status := adminapi.ClusterStatus{ClusterID: "c", Findings: []adminapi.Finding{{Code: string(code)}}}
-		MarkOutagesUnverified(&status, down, "an old build")
-		s.status = fixedStatus(status).statusOf(t.Context(), nil, "c")
-
-		got := fmt.Sprint(s.causesOfNode(s.diagnose(), 3))
-
-		if !strings.Contains(got, "an old build") || !strings.Contains(got, string(code)) || declaresNodesLost(got) {
-			t.Errorf("got %s, want %s with the note, and no recovery or replacement", got, code)
-		}
 	}
 }
