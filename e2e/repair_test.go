@@ -256,3 +256,35 @@ func TestDamageWithoutIntactCopyAffectsOnlyItsOffsets(t *testing.T) {
 	c.WaitStorageIntact()
 	requireNoQuarantine(t, c)
 }
+
+// Nothing but the erasure reads the damaged records, which share their pack with deleted ones.
+func TestErasureStartsRepair(t *testing.T) {
+	longtest.Require(t)
+	t.Parallel()
+
+	const retainedFrom = 10
+	c := startStoppedWithRecords(t)
+	for i := retainedFrom + 2; i < retainedFrom+20; i += 2 {
+		flipRepairRecord(c.Node(3), i)
+	}
+	for _, n := range c.Nodes {
+		n.Args(fmt.Sprint("--disk.erasure.deadline=", erasureDeadline))
+		n.Start()
+	}
+	c.WaitReady()
+
+	out, err := c.Node(1).Troupe("topic", "trim", repairTopic, "--to", strconv.Itoa(retainedFrom), "--yes",
+		"--bootstrap-server", c.Node(1).Addr())
+	if err != nil {
+		t.Fatalf("trim: %v\n%s", err, out)
+	}
+
+	polltest.Eventually(t, "the deleted records are erased", func(context.Context) error {
+		if found := searchFiles(t, c.Node(3).Data(), "<record 000"); len(found) > 0 {
+			return fmt.Errorf("node 3 stores %q", found)
+		}
+		return nil
+	})
+	requireRepairRecords(t, c, retainedFrom, repairRecords)
+	requireNoQuarantine(t, c)
+}

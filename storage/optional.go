@@ -70,6 +70,20 @@ type TableChecker interface {
 	CheckTables() (bytes int64, err error)
 }
 
+// CorruptionReporter is a Store that reads entries for its own maintenance, such as an erasure. It
+// cannot repair them, and the work that needs them fails until they are repaired.
+type CorruptionReporter interface {
+	// TakeCorruptRanges returns the ranges in which these reads have found corruption since the last
+	// call. Any number of a range's entries can be corrupt.
+	TakeCorruptRanges() []EntryRange
+}
+
+// EntryRange identifies the entries [From, To) of a replica.
+type EntryRange struct {
+	Replica  ReplicaID
+	From, To uint64
+}
+
 // BallastRestorer is a Store that reserves disk space in a ballast file, which it shrinks if the
 // disk is completely full.
 type BallastRestorer interface {

@@ -361,6 +361,9 @@ func (s *Store) rewritePacks(j *maintenanceJob, r storage.ReplicaID, entries spa
 			return errNoSpaceForRewrite
 		}
 		retained, err := reader.read(live.indexRange, math.MaxUint64)
+		if errors.Is(err, storage.ErrCorrupt) {
+			s.corruptRanges.Store(storage.EntryRange{Replica: r, From: live.from, To: live.to}, nil)
+		}
 		if err != nil {
 			return err
 		}
@@ -377,6 +380,15 @@ func (s *Store) rewritePacks(j *maintenanceJob, r storage.ReplicaID, entries spa
 		return nil
 	}
 	return err
+}
+
+// TakeCorruptRanges implements storage.CorruptionReporter.
+func (s *Store) TakeCorruptRanges() (all []storage.EntryRange) {
+	for key := range s.corruptRanges.Range {
+		s.corruptRanges.Delete(key)
+		all = append(all, key.(storage.EntryRange))
+	}
+	return all
 }
 
 // replacesAny reports whether j already deletes or rewrites one of the packs. A job reads only

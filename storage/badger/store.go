@@ -44,7 +44,8 @@ type Store struct {
 	index   indexState
 	io      *iosched.Scheduler
 
-	readAheads readAheadQueue
+	readAheads    readAheadQueue
+	corruptRanges sync.Map // set of storage.EntryRange; see TakeCorruptRanges
 
 	closeMu sync.RWMutex // read-locked while db is in use; write-locked by Close
 	closed  bool         // guarded by closeMu

@@ -39,6 +39,9 @@ func (s *Store) StartupDamage() []*storage.Damage {
 	return storage.DamageInLogs(s.base.StartupDamage(), s.replicaStatus)
 }
 
+// TakeCorruptRanges implements storage.CorruptionReporter.
+func (s *Store) TakeCorruptRanges() []storage.EntryRange { return s.base.TakeCorruptRanges() }
+
 // RestoreBallast implements storage.BallastRestorer.
 func (s *Store) RestoreBallast() error { return s.base.RestoreBallast() }
 

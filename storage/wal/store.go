@@ -72,13 +72,14 @@ type flushJob struct {
 }
 
 var (
-	_ storage.Store             = (*Store)(nil)
-	_ storage.Reclaimer         = (*Store)(nil)
-	_ storage.FloorReporter     = (*Store)(nil)
-	_ storage.TableChecker      = (*Store)(nil)
-	_ storage.BallastRestorer   = (*Store)(nil)
-	_ storage.QuarantineManager = (*Store)(nil)
-	_ storage.OptionReader      = (*Store)(nil)
+	_ storage.Store              = (*Store)(nil)
+	_ storage.Reclaimer          = (*Store)(nil)
+	_ storage.FloorReporter      = (*Store)(nil)
+	_ storage.CorruptionReporter = (*Store)(nil)
+	_ storage.TableChecker       = (*Store)(nil)
+	_ storage.BallastRestorer    = (*Store)(nil)
+	_ storage.QuarantineManager  = (*Store)(nil)
+	_ storage.OptionReader       = (*Store)(nil)
 )
 
 // Open opens the store as badger.Open does, and replays the WAL into Badger. If the segments cannot

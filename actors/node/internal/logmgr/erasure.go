@@ -42,7 +42,31 @@ func (mgr *Manager) RunErasure() {
 	}
 
 	var released releasedPrefixes
-	mgr.nodeCtx.Every(interval, func(time.Time) { released = mgr.releaseObsoleteEntries(released) })
+	mgr.nodeCtx.Every(interval, func(time.Time) {
+		mgr.readCorruptRanges()
+		released = mgr.releaseObsoleteEntries(released)
+	})
+}
+
+// readCorruptRanges starts the repair of the entries that the store has failed to rewrite. Until
+// then, it cannot erase the deleted records that are stored with them.
+func (mgr *Manager) readCorruptRanges() {
+	reporter, ok := mgr.Disk.(storage.CorruptionReporter)
+	if !ok {
+		return
+	}
+
+	for _, r := range reporter.TakeCorruptRanges() {
+		for next := r.From; next < r.To; {
+			entries, err := mgr.Store.Entries(r.Replica, next, r.To, storage.MaxPackBytes)
+			next += uint64(len(entries))
+			if d := storage.DamageOf(err); d != nil {
+				next = d.Last + 1
+			} else if err != nil {
+				break // The store reports the range again if it still needs it.
+			}
+		}
+	}
 }
 
 // releaseObsoleteEntries runs one pass over the led partitions. It takes the result of the previous

@@ -41,7 +41,7 @@ type Options struct {
 	Replicas          Replicas
 	Space             *SpaceMonitor
 	Disk              storage.Store // the underlying store
-	Store             storage.Store // wraps Disk; quarantines a replica when a read finds corruption
+	Store             storage.Store // wraps Disk; repairs or quarantines a replica when a read finds corruption
 	ScratchDir        string        // directory for temporary files; empty without a disk
 	Scrub             ScrubConfig
 	ErasureDeadline   time.Duration // see DiskConfig
