@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/troupe-mq/troupe/e2e/sim/clients"
+	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
 // damageScenario adds frequent damage on all replicas to the default faults.
@@ -24,6 +25,7 @@ const damageInterval = 200 * time.Millisecond
 func damageFault(sim *simulation, d time.Duration) Fault {
 	unreliable := sim.diskFaultNode() // before any node joins
 	return Fault{Description: "committed entries are damaged on all nodes", Duration: d, begin: func(w *simulation) {
+		w.limitRebuilds(unreliable)
 		for at := time.Duration(0); at < d; at += damageInterval {
 			w.After(at, func() {
 				if w.Healed {
@@ -35,4 +37,22 @@ func damageFault(sim *simulation, d time.Duration) Fault {
 			})
 		}
 	}}
+}
+
+// rebuildLimitInterval is well below the time for which a replica waits before its rebuild.
+const rebuildLimitInterval = time.Second
+
+// limitRebuilds calls World.LimitRebuilds periodically for the rest of the run.
+func (sim *simulation) limitRebuilds(unreliable metadata.NodeID) {
+	if sim.limitsRebuilds {
+		return
+	}
+	sim.limitsRebuilds = true
+
+	var check func()
+	check = func() {
+		sim.LimitRebuilds(unreliable)
+		sim.After(rebuildLimitInterval, check)
+	}
+	check()
 }

@@ -104,6 +104,7 @@ type simulation struct {
 	scenario        Scenario
 	maintenanceNode *world.Machine // nil if no node is in maintenance
 	hasOperations   bool           // the plan includes operator actions
+	limitsRebuilds  bool           // limitRebuilds has been called
 	outcomes        map[string]int // see Report.Outcomes
 }
 

@@ -2,6 +2,7 @@ package world
 
 import (
 	"fmt"
+	"slices"
 
 	"go.etcd.io/raft/v3/raftpb"
 
@@ -117,40 +118,42 @@ func (w *World) ScrubDamagedEntries() (description string) {
 
 		description = fmt.Sprintf("entry %d of replica %d on %s is damaged", d.index, d.replica, d.machine.Name())
 		w.RunInProcess(p, func() { _, _ = p.Node.Store().Entries(d.replica, d.index, d.index+1, 0) })
-
-		// Such a replica is as good as quarantined, and only a minority may be.
-		if w.needsRebuildWithoutQuorum(d) {
-			original := &raftpb.Entry{
-				Index: &d.index, Term: &entry.Term, Type: raftpb.EntryType(entry.Type).Enum(), Data: entry.Data,
-			}
-			_, _ = store.Repair(d.replica, []*raftpb.Entry{original}) // A failure prevents the convergence.
-			w.RecordEvent(w.Clients, "damaged entry restored")
-		}
 	}
 	return description
 }
 
-// needsRebuildWithoutQuorum reports whether a replica cannot open, another replica has deleted its
-// damaged entry, and too few other voters are running to rebuild it.
-func (w *World) needsRebuildWithoutQuorum(d damagedEntry) bool {
-	state, _ := d.machine.Disk.Store.State(memory.Live, d.replica)
-	p := w.Checks.LatestImage.RaftGroup(state.RaftGroup)
-	if p == nil || d.machine.Process.Node.Replica(p.RaftGroup) != nil {
-		return false
-	}
-
-	isDeleted, running := false, 0
-	for _, r := range p.Members() {
-		other, ok := w.Machines[r.Node].Disk.Store.State(memory.Live, r.ID)
-		isDeleted = isDeleted || (ok && other.Start.Index >= d.index)
-	}
-	for _, r := range p.CurrentVoters() {
-		process := w.Machines[r.Node].Process
-		if process != nil && process.Node != nil && process.Node.Replica(p.RaftGroup) != nil && !w.HasLostState(r.ID) {
-			running++
+// LimitRebuilds undoes the damage that would force the rebuild of a replica outside the unreliable
+// node: the replica does not run, and another reliable voter has deleted the entry. Such a replica
+// does not vote until it is rebuilt (ADR 39). It thus counts as a loss of state, which a Raft group
+// of three tolerates on only one node.
+func (w *World) LimitRebuilds(unreliable metadata.NodeID) {
+	for _, d := range w.damaged {
+		process, store := d.machine.Process, d.machine.Disk.Store
+		entry, _ := store.EntryInfo(memory.Live, d.replica, d.index)
+		if !entry.Damaged || d.machine.ID == unreliable || process == nil {
+			continue
 		}
+
+		state, _ := store.State(memory.Live, d.replica)
+		isRunning := process.Node != nil && process.Node.Replica(state.RaftGroup) != nil
+		if isRunning || !w.isDeletedOnReliableVoter(state.RaftGroup, d.index, unreliable) {
+			continue
+		}
+
+		original := &raftpb.Entry{
+			Index: &d.index, Term: &entry.Term, Type: raftpb.EntryType(entry.Type).Enum(), Data: entry.Data,
+		}
+		_, _ = store.Repair(d.replica, []*raftpb.Entry{original}) // The next call repeats a failed write.
+		w.RecordEvent(w.Clients, "damaged entry restored")
 	}
-	return isDeleted && running <= len(p.CurrentVoters())/2
+}
+
+func (w *World) isDeletedOnReliableVoter(s storage.RaftGroupID, index uint64, unreliable metadata.NodeID) bool {
+	p := w.Checks.LatestImage.RaftGroup(s)
+	return p != nil && slices.ContainsFunc(p.CurrentVoters(), func(r metadata.Replica) bool {
+		state, ok := w.Machines[r.Node].Disk.Store.State(memory.Live, r.ID)
+		return ok && r.Node != unreliable && state.Start.Index >= index
+	})
 }
 
 // Repair implements storage.Store. It verifies that the replica then has the committed entries.
