@@ -148,7 +148,7 @@ func TestOnlyReplicaRecoversAfterFilesAreRestored(t *testing.T) {
 		t.Fatal(err)
 	}
 	runAdminCommand(t, n, "storage", "verify")
-	r.waitLogMatch("no reachable replica has an intact copy")
+	r.waitLogMatch("no replica has an intact copy")
 	polltest.Eventually(t, "the status names the cause", func(context.Context) error {
 		if out, _ := runAdminCommand(t, n, "cluster", "status"); !strings.Contains(out, "troupe salvage") {
 			return errors.New(out)

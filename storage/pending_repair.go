@@ -7,13 +7,13 @@ import "errors"
 type PendingRepair struct {
 	Damage *Damage
 	// Wait blocks until the read is worth repeating. Actors must not call it. It is nil if the repair
-	// is stalled, because no reachable replica has supplied the entries.
+	// is stalled, because the readers' deadline has passed.
 	Wait func()
 }
 
 func (p *PendingRepair) Error() string {
 	if p.Wait == nil {
-		return p.Damage.Error() + "; no reachable replica has an intact copy"
+		return p.Damage.Error() + "; it has not been repaired; see troupe cluster status"
 	}
 	return p.Damage.Error() + "; repairing it from another replica"
 }

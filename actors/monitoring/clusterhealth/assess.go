@@ -542,12 +542,16 @@ func (snap Snapshot) votersWithoutQuorum(
 func (snap Snapshot) describeLostQuorum(part *metadata.Partition, voters, up []metadata.NodeID) string {
 	reachable := intersect(voters, up)
 	need := len(voters)/2 + 1
+	missing := without(voters, reachable)
 	if len(reachable) >= need {
-		return fmt.Sprintf("no quorum: %d of %d voters are quarantined or cannot start",
+		reason := fmt.Sprintf("no quorum: %d of %d voters are quarantined or cannot start",
 			snap.countUnableToVote(part, reachable), len(voters))
+		if stopped := without(missing, []metadata.NodeID{lostVoter}); len(stopped) > 0 {
+			reason += "; start " + snap.formatNodes(stopped)
+		}
+		return reason
 	}
 
-	missing := without(voters, reachable)
 	reason := fmt.Sprintf("no quorum: %d voters, %d up, %d required: %s",
 		len(voters), len(reachable), need, snap.formatNodes(missing))
 	areAllLost := !slices.ContainsFunc(missing, func(n metadata.NodeID) bool { return n != lostVoter })

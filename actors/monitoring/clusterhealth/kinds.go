@@ -24,6 +24,7 @@ const (
 	DiskLow           Kind = "disk-low"
 	ReadFailing       Kind = "disk-read-failing"
 	LogCorrupt        Kind = "corrupt-log"
+	RepairWaiting     Kind = "repair-waiting"
 	PartitionErrors   Kind = "partition-errors"
 	SlowDisk          Kind = "slow-disk"
 	CPUStarved        Kind = "cpu-starved"
@@ -174,9 +175,15 @@ var kinds = []kindInfo{
 	{
 		kind: LogCorrupt, severity: Critical, label: "corrupt log",
 		reported: true,
-		cause:    "some records are corrupt on every reachable replica, so consumers stop there",
-		remedy: "start any stopped replica, or restore the reported file from a copy; otherwise delete the records " +
-			"with troupe topic trim, or follow the runbook corrupt-log to salvage the others",
+		cause:    "no replica has an intact copy of some records, so consumers stop there",
+		remedy: "restore the reported file from a copy; otherwise delete the records with troupe topic trim, or " +
+			"follow the runbook corrupt-log to salvage the others",
+	},
+	{
+		kind: RepairWaiting, severity: Critical, label: "waiting for a repair",
+		reported: true,
+		cause:    "a replica cannot read damaged records, and another replica may have an intact copy",
+		remedy:   "resolve the reported cause, such as a stopped node or a full disk; the repair then continues",
 	},
 	{
 		kind: PartitionErrors, severity: Critical, label: "requests failing",

@@ -86,7 +86,7 @@ type LaggingReplica struct {
 // Condition is a problem that a node has detected in itself or in one of its replicas.
 type Condition struct {
 	Kind      Kind                `json:"Kind"`
-	Phase     Phase               `json:"Phase,omitempty"` // only if Kind is Waiting or LogCorrupt
+	Phase     Phase               `json:"Phase,omitempty"` // only if Kind is Waiting, LogCorrupt or RepairWaiting
 	RaftGroup storage.RaftGroupID `json:"RaftGroup"`       // 0 for the whole node
 	Replica   storage.ReplicaID   `json:"Replica"`
 	MS        int64               `json:"MS"` // duration in milliseconds; 0 if unknown

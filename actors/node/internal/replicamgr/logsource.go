@@ -81,10 +81,10 @@ func (mgr *Manager) startLogSource(t *throttle) error {
 	return nil
 }
 
-// HandleChunkRequest pins the requested log and queues the request. It ignores a peer with a full
-// disk, which would drop the chunks.
+// HandleChunkRequest pins the requested log and queues the request. It ignores the downloads of a
+// peer with a full disk, which would drop the chunks.
 func (mgr *Manager) HandleChunkRequest(from metadata.NodeID, p *raft.ChunkRequest) {
-	if mgr.Space.IsPeerFull(from) {
+	if mgr.Space.IsPeerFull(from) && !p.IsRepair() {
 		return
 	}
 

@@ -108,8 +108,8 @@ type Manager struct {
 	confirmTimeouts   rpc.AdaptiveTimeouts[metadata.NodeID]
 
 	repairs         repairTable
-	rebuilds        rebuildState
 	repairSlots     chan struct{} // holds a token for each repair request that may start
+	rebuildSlots    chan struct{} // holds a token for each check of a rebuild that may start
 	repairRequests  atomic.Uint64 // total since startup
 	repairedEntries atomic.Int64  // total since startup
 	// storedMetaMembers replaces the image's members while the metadata replica waits for a repair in
@@ -144,7 +144,8 @@ func New(nodeCtx *nodectx.Node, r *Replicas, o Options) (*Manager, error) {
 		lost:      newLossTracker(),
 		tasks:     taskQueue{ready: make(chan struct{}, 1)},
 
-		repairSlots: newRepairSlots(),
+		repairSlots:  newSlots(maxRepairRequests),
+		rebuildSlots: newSlots(maxRebuildChecks),
 	}
 
 	t := &throttle{self: nodeCtx.ID, now: nodeCtx.Now, image: nodeCtx.Image, leaderOf: o.LeaderOf}

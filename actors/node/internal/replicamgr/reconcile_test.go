@@ -64,7 +64,7 @@ func newTestManager(nodeCtx *nodectx.Node, disk storage.Store, host actors.Host)
 			Coordinators: noopCoordinators{},
 			Memory:       noBudget{},
 		},
-		nodeCtx: nodeCtx, replicas: &Replicas{}, lost: newLossTracker(), repairSlots: newRepairSlots(),
+		nodeCtx: nodeCtx, replicas: &Replicas{}, lost: newLossTracker(), repairSlots: newSlots(maxRepairRequests),
 	}
 }
 

@@ -3,6 +3,7 @@ package replicamgr
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"slices"
 	"time"
 
@@ -38,9 +39,10 @@ const (
 	maxRepairRequests = 16
 )
 
-func newRepairSlots() chan struct{} {
-	slots := make(chan struct{}, maxRepairRequests)
-	for range maxRepairRequests {
+// newSlots returns a semaphore: a channel with n tokens.
+func newSlots(n int) chan struct{} {
+	slots := make(chan struct{}, n)
+	for range n {
 		slots <- struct{}{}
 	}
 	return slots
@@ -59,10 +61,16 @@ type repairTask struct {
 	mgr *Manager
 	job *repairJob
 
-	timeouts     map[metadata.NodeID]time.Duration // of the sources that have failed to respond
-	lastProgress time.Time
-	// sawUnusableCopy is set if a member has the entries, but cannot confirm that they are committed.
-	sawUnusableCopy bool
+	timeouts map[metadata.NodeID]time.Duration // of the sources that have failed to respond
+	// deletedOn lists the nodes that have replied in this round that they deleted a damaged entry.
+	deletedOn []metadata.NodeID
+}
+
+// obstacle is the reason why a round has neither stored a member's copies of the entries from first
+// to last, nor learned that the member has none.
+type obstacle struct {
+	first, last uint64
+	reason      string
 }
 
 func (mgr *Manager) newRepairTask(j *repairJob) *repairTask {
@@ -87,8 +95,12 @@ func (t *repairTask) runRound() (done bool) {
 	slices.SortStableFunc(sources, func(a, b replica.Member) int {
 		return cmp.Compare(t.timeouts[a.Node], t.timeouts[b.Node])
 	})
+
+	started := t.mgr.nodeCtx.Now()
+	t.deletedOn = nil
+	var obstacles []obstacle
 	for _, source := range sources {
-		t.repairFrom(source)
+		obstacles = append(obstacles, t.repairFrom(source)...)
 	}
 
 	t.removeIfUnassigned()
@@ -97,7 +109,7 @@ func (t *repairTask) runRound() (done bool) {
 		return true
 	}
 
-	t.reportStalledFaults()
+	t.diagnoseFaults(started, obstacles)
 	return false
 }
 
@@ -127,24 +139,34 @@ func (mgr *Manager) isOnlyMember(s storage.RaftGroupID) bool {
 	return mgr.nodeCtx.Members(s) != nil && len(mgr.otherMembers(s)) == 0
 }
 
-// repairFrom requests every damaged entry once from a member, until it fails to respond.
-func (t *repairTask) repairFrom(source replica.Member) {
-	for next := uint64(0); t.mgr.nodeCtx.Transport.Up(source.Node); {
+// repairFrom requests every damaged entry once from a member, until it fails to respond or its copy
+// cannot be written. The member has no intact copy of a remaining entry unless an obstacle covers it.
+func (t *repairTask) repairFrom(source replica.Member) (obstacles []obstacle) {
+	for next := uint64(0); ; {
 		f, _ := t.mgr.repairs.find(t.job.replica, next, maxIndex)
 		if f == nil {
-			return
+			return obstacles
+		}
+		next = max(next, f.damage.First)
+
+		// The requests for the later entries would fail in the same way.
+		c, err := t.request(source, next, f.damage)
+		if err != nil && !errors.Is(err, storage.ErrRepairMismatch) {
+			return append(obstacles, obstacle{first: next, last: maxIndex, reason: err.Error()})
 		}
 
-		next = max(next, f.damage.First)
-		c := t.request(source, next, f.damage)
-		if c == nil {
-			return
+		if c.StartTerm != 0 && !slices.Contains(t.deletedOn, source.Node) {
+			t.deletedOn = append(t.deletedOn, source.Node)
 		}
 
 		// A chunk without entries starts at the next entry that the source may have.
 		end := c.First + uint64(len(c.Entries))
 		if end <= next {
 			end = f.damage.Last + 1
+			err = fmt.Errorf("node %d cannot supply or rule out a copy yet; resolve its other problems", source.Node)
+		}
+		if err != nil {
+			obstacles = append(obstacles, obstacle{first: next, last: end - 1, reason: err.Error()})
 		}
 		next = end
 	}
@@ -153,11 +175,14 @@ func (t *repairTask) repairFrom(source replica.Member) {
 const maxIndex = ^uint64(0)
 
 // request requests a damage's entries starting at next, and stores the chunks that arrive. It
-// returns the response, or nil after a timeout.
-func (t *repairTask) request(source replica.Member, next uint64, d *storage.Damage) *raft.Chunk {
+// returns the response, if any, and the reason why it is missing or was not stored.
+func (t *repairTask) request(source replica.Member, next uint64, d *storage.Damage) (*raft.Chunk, error) {
 	node := t.mgr.nodeCtx
+	if !node.Transport.Up(source.Node) {
+		return nil, fmt.Errorf("node %d is unreachable; start it", source.Node)
+	}
 	if node.Wait(actors.Forever, t.mgr.repairSlots, node.Stopping) != 0 {
-		return nil
+		return nil, errors.New("this node is stopping")
 	}
 	defer func() { t.mgr.repairSlots <- struct{}{} }()
 
@@ -172,20 +197,24 @@ func (t *repairTask) request(source replica.Member, next uint64, d *storage.Dama
 	for {
 		// A late response to an earlier request is as good as the expected one.
 		var response *raft.Chunk
+		var storeErr error
 		for _, c := range t.mgr.repairs.takeChunks(t.job) {
-			t.store(c)
+			err := t.store(c)
 			if c.Stream == stream {
-				response = c
+				response, storeErr = c, err
 			}
 		}
+		if storeErr != nil {
+			return response, fmt.Errorf("failed to store the copy from node %d: %w", source.Node, storeErr)
+		}
 		if response != nil {
-			return response
+			return response, nil
 		}
 
 		remaining := deadline.Sub(node.Now())
 		if remaining <= 0 || node.Wait(remaining, t.job.chunkAdded, node.Stopping) != 0 {
 			t.timeouts[source.Node] = min(2*timeout, maxRepairTimeout)
-			return nil
+			return nil, fmt.Errorf("node %d does not respond; check its load and its link", source.Node)
 		}
 	}
 }
@@ -206,44 +235,37 @@ func (t *repairTask) anchorFor(d *storage.Damage) storage.Position {
 }
 
 // store replaces damaged entries with those of a chunk.
-func (t *repairTask) store(c *raft.Chunk) {
+func (t *repairTask) store(c *raft.Chunk) error {
 	if ref := t.mgr.runningReplica(t.job.raftGroup, t.job.replica); ref != nil && c.StartTerm != 0 {
 		ref.Send(&replica.TermLearned{Position: storage.Position{Index: c.First - 1, Term: c.StartTerm}})
 	}
 	if len(c.Entries) == 0 {
-		return
+		return nil
+	}
+	if !c.Committed {
+		return errors.New("its entries may be uncommitted")
 	}
 
 	first, last := c.First, c.First+uint64(len(c.Entries))-1
 	f, _ := t.mgr.repairs.find(t.job.replica, first, last)
 	if f == nil {
-		return
+		return nil
 	}
 
-	// An entry is identified by its index and term, so a surviving term makes a confirmation
-	// unnecessary. Without either, the source could have sent entries that it will truncate.
-	hasLocalTerm := first == last && f.damage.Term == c.Entries[0].GetTerm()
-	if !c.Committed && !hasLocalTerm {
-		t.sawUnusableCopy = true
-		return
-	}
-
-	log := t.mgr.nodeCtx.Log.With("partition", t.mgr.nodeCtx.RaftGroupName(t.job.raftGroup), "replica", t.job.replica,
-		"first_index", first, "last_index", last)
 	repaired, err := t.mgr.Disk.Repair(t.job.replica, c.Entries)
 	if err != nil {
-		log.Warn("failed to store the copy of damaged entries", "error", err)
-		return
+		return err
 	}
 
 	t.mgr.repairs.removeEntries(t.job, first, last)
-	t.lastProgress = t.mgr.nodeCtx.Now()
 	t.notifyReaders()
 	if repaired > 0 {
-		log.Warn("repaired damaged entries from another replica; the disk may be failing",
-			"entries", repaired, "error", f.cause, "event", "replica.repaired")
-		t.mgr.countRepair(t.job, repaired, f.cause)
+		t.mgr.repairedEntries.Add(int64(repaired))
+		t.mgr.nodeCtx.Log.Warn("repaired damaged entries from another replica; the disk may be failing",
+			"partition", t.mgr.nodeCtx.RaftGroupName(t.job.raftGroup), "replica", t.job.replica,
+			"first_index", first, "last_index", last, "entries", repaired, "error", f.cause, "event", "replica.repaired")
 	}
+	return nil
 }
 
 // notifyReaders makes everything that waits for a fault read again.
@@ -298,51 +320,60 @@ func (t *repairTask) recheckFaults() {
 	}
 }
 
-// reportStalledFaults makes the reads of a fault fail once waiting for them is pointless.
-func (t *repairTask) reportStalledFaults() {
+// diagnoseFaults updates the states of the faults that a round has left, given its start and its
+// obstacles.
+func (t *repairTask) diagnoseFaults(started time.Time, obstacles []obstacle) {
 	node := t.mgr.nodeCtx
-	hasSources := !t.mgr.isOnlyMember(t.job.raftGroup)
 	ref := t.mgr.runningReplica(t.job.raftGroup, t.job.replica)
-	if ref == nil && node.Members(t.job.raftGroup) == nil {
-		return // The node is starting, and does not know the sources yet.
+	if node.Stopped() || (ref == nil && node.Members(t.job.raftGroup) == nil) {
+		return // A starting node does not know the sources yet.
 	}
 
+	hasSources := !t.mgr.isOnlyMember(t.job.raftGroup)
 	for _, f := range t.mgr.repairs.faultsOf(t.job.replica) {
-		waited := node.Now().Sub(f.since)
+		// The round may have passed the entries of a newer fault before it was added.
 		mayResolve := hasSources || storage.IsReadIOError(f.cause)
-		if mayResolve && waited < repairPatience && !t.sawUnusableCopy {
+		isRecent := f.since.After(started) || node.Now().Sub(f.since) < repairPatience
+		if mayResolve && isRecent {
 			continue
 		}
 
-		offsets := t.mgr.describeOffsets(t.job, f.damage)
-		if t.mgr.repairs.markStalled(f, offsets) {
-			node.Log.Error("no reachable replica has an intact copy of corrupt data; reads of it fail",
-				"partition", node.RaftGroupName(t.job.raftGroup), "raft_group", t.job.raftGroup,
-				"replica", t.job.replica, "offsets", offsets, "error", f.cause, "event", "replica.corrupt")
-			t.notifyReaders()
-
-			// A restart could not replay a corrupt entry that follows the checkpoint.
-			if ref != nil {
-				ref.Send(&replica.Checkpoint{Done: func() {}})
+		d := diagnosis{state: noCopy, offsets: t.mgr.describeOffsets(t.job, f.damage)}
+		for _, o := range obstacles {
+			if f.overlaps(o.first, o.last) && !slices.Contains(d.obstacles, o.reason) {
+				d.state, d.obstacles = waiting, append(d.obstacles, o.reason)
 			}
 		}
+		t.transition(f, d, ref)
 
-		if ref != nil && f.damage != nil && offsets == "" {
+		if ref != nil && f.damage != nil && d.offsets == "" {
 			releaseUnneededEntries(ref, f.damage)
 		}
-
-		// The other members may have deleted entries that a running replica is about to delete too.
-		patience := rebuildPatience
-		if ref == nil {
-			patience = repairPatience
+		if ref == nil && t.rebuildIfDeleted(f.cause) {
+			return
 		}
-		isStuck := min(waited, node.Now().Sub(t.lastProgress)) >= patience
+	}
+}
 
-		// The rebuild of a running metadata replica stops the node, so it is left to discard the entries.
-		canDiscard := ref != nil && t.job.raftGroup == metadata.MetaRaftGroup
-		if hasSources && (isStuck || (t.sawUnusableCopy && !canDiscard)) {
-			t.mgr.considerRebuild(t.job, f.cause)
-		}
+// transition sets the diagnosis of a fault. ref is the replica, or nil if it is not running.
+func (t *repairTask) transition(f *fault, d diagnosis, ref *replica.Ref) {
+	previous := t.mgr.repairs.setDiagnosis(f, d)
+	if previous == d.state {
+		return
+	}
+
+	log := t.mgr.nodeCtx.Log.With("partition", t.mgr.nodeCtx.RaftGroupName(t.job.raftGroup),
+		"raft_group", t.job.raftGroup, "replica", t.job.replica, "offsets", d.offsets, "error", f.cause)
+	if d.state == noCopy {
+		log.Error("no replica has an intact copy of corrupt data; reads of it fail", "event", "replica.corrupt")
+	} else {
+		log.Warn("the repair of damaged entries is waiting; reads of them fail", "reasons", d.obstacles)
+	}
+	t.notifyReaders()
+
+	// A restart could not replay a corrupt entry that follows the checkpoint.
+	if previous == requesting && ref != nil {
+		ref.Send(&replica.Checkpoint{Done: func() {}})
 	}
 }
 

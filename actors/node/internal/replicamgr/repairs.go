@@ -10,6 +10,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/component/nodectx"
 	"github.com/troupe-mq/troupe/raft"
 	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/invariants"
 )
 
 const (
@@ -19,18 +20,37 @@ const (
 	maxQueuedChunks = 4
 )
 
-// fault is corrupt data of a replica that remains in service. A fault is immutable, apart from the
-// fields that repairTable.mu guards.
+// faultState is the progress of a fault's repair. A fault of any state ends when its entries are
+// repaired, deleted or readable again. The repair task changes the state after a round of requests:
+//
+//	requesting -> waiting  after repairPatience, if the round met an obstacle
+//	requesting -> noCopy   after repairPatience, if every member has replied that it has no copy
+//	waiting    -> noCopy   if every member has replied that it has no copy
+//	noCopy     -> waiting  if the round met an obstacle
+type faultState int
+
+const (
+	requesting faultState = iota // readers wait for the repair
+	waiting                      // reads fail, but an intact copy may exist
+	noCopy                       // reads fail, and no member has an intact copy
+)
+
+// diagnosis is the state of a fault, with the details for the status.
+type diagnosis struct {
+	state     faultState
+	obstacles []string // what the repair waits for; not empty if and only if state is waiting
+	offsets   string   // the affected records, if they are known
+}
+
+// fault is corrupt data of a replica that remains in service. A fault is immutable, apart from its
+// diagnosis, which repairTable.mu guards.
 type fault struct {
 	damage *storage.Damage // nil if the scope is unknown, which only a group's only voter tolerates
 	cause  error
 	retry  func() error // repeats the failed read; set only without damage
 	since  time.Time
 
-	// stalled is set once readers should stop waiting. offsets then describes the affected records.
-	// Both are guarded by repairTable.mu.
-	stalled bool
-	offsets string
+	diagnosis
 }
 
 // overlaps reports whether f includes any of the entries from first to last.
@@ -70,7 +90,7 @@ func wake(c chan<- struct{}) {
 type repairTable struct {
 	// size is the number of jobs. It spares the reads of an undamaged node the mutex.
 	size atomic.Int64
-	// changed fires when a fault is removed or stalls.
+	// changed fires when a fault is removed or changes its state.
 	changed nodectx.Signal
 
 	mu   sync.Mutex
@@ -109,7 +129,8 @@ func (t *repairTable) add(s storage.RaftGroupID, r storage.ReplicaID, f *fault) 
 	return created
 }
 
-// find returns the fault with the lowest entry from first to last, or nil.
+// find returns the fault with the lowest entry from first to last, or nil. stalled is set if
+// its readers no longer wait.
 func (t *repairTable) find(r storage.ReplicaID, first, last uint64) (lowest *fault, stalled bool) {
 	if t.size.Load() == 0 {
 		return nil, false
@@ -127,7 +148,7 @@ func (t *repairTable) find(r storage.ReplicaID, first, last uint64) (lowest *fau
 			lowest = f
 		}
 	}
-	return lowest, lowest != nil && lowest.stalled
+	return lowest, lowest != nil && lowest.state != requesting
 }
 
 // faultsOf returns a replica's faults. The caller must not modify the slice.
@@ -181,51 +202,61 @@ func (t *repairTable) finish(j *repairJob) bool {
 	return true
 }
 
-// markStalled ends the wait of a fault's readers, and reports whether they were waiting.
-func (t *repairTable) markStalled(f *fault, offsets string) bool {
+// setDiagnosis replaces a fault's diagnosis, and returns the previous state.
+func (t *repairTable) setDiagnosis(f *fault, d diagnosis) (previous faultState) {
+	if invariants.Enabled() && (d.state == requesting || (d.state == waiting) != (len(d.obstacles) > 0)) {
+		invariants.Failf("a fault enters state %d with the obstacles %q", d.state, d.obstacles)
+	}
+
 	t.mu.Lock()
 	defer t.mu.Unlock()
-
-	wasStalled := f.stalled
-	f.stalled, f.offsets = true, offsets
-	return !wasStalled
+	previous, f.diagnosis = f.state, d
+	return previous
 }
 
-// stalledRepair describes the stalled faults of a replica.
-type stalledRepair struct {
+// faultSummary describes the faults of a replica that have the same state.
+type faultSummary struct {
 	job     *repairJob
-	oldest  *fault
+	oldest  fault
 	offsets []string // of each fault that affects known offsets
 }
 
-// stalled returns the replicas with stalled faults, sorted by ID.
-func (t *repairTable) stalled() (all []stalledRepair) {
+// summarize returns the replicas with faults in the given state, sorted by ID.
+func (t *repairTable) summarize(state faultState) (all []faultSummary) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 
 	for _, r := range slices.Sorted(maps.Keys(t.jobs)) {
-		s := stalledRepair{job: t.jobs[r]}
+		s := faultSummary{job: t.jobs[r]}
 		for _, f := range s.job.faults {
-			if f.stalled && s.oldest == nil {
-				s.oldest = f
+			if f.state != state {
+				continue
+			}
+			if s.oldest.cause == nil {
+				s.oldest = *f
 			}
 			if f.offsets != "" && !slices.Contains(s.offsets, f.offsets) {
 				s.offsets = append(s.offsets, f.offsets)
 			}
 		}
-		if s.oldest != nil {
+		if s.oldest.cause != nil {
 			all = append(all, s)
 		}
 	}
 	return all
 }
 
-// isStalled reports whether a replica has a stalled fault.
-func (t *repairTable) isStalled(r storage.ReplicaID) bool {
+// stalledJobs returns the jobs with a fault whose readers no longer wait, sorted by replica ID.
+func (t *repairTable) stalledJobs() (all []*repairJob) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	j := t.jobs[r]
-	return j != nil && slices.ContainsFunc(j.faults, func(f *fault) bool { return f.stalled })
+
+	for _, r := range slices.Sorted(maps.Keys(t.jobs)) {
+		if slices.ContainsFunc(t.jobs[r].faults, func(f *fault) bool { return f.state != requesting }) {
+			all = append(all, t.jobs[r])
+		}
+	}
+	return all
 }
 
 // putChunk queues a chunk for the task of its replica. It drops a chunk that no task can use.

@@ -10,8 +10,12 @@ import (
 // readForRepair returns the response to a repair request. The entries come from any local replica
 // of the Raft group that is in service, whether or not it is running. If every replica needs a
 // repair in order to open, none of them is.
+//
+// A response without entries starts at the next entry that this node may have. It skips only
+// entries that are certain to be absent or damaged, because the status can then advise to give up
+// their records.
 func (mgr *Manager) readForRepair(p *raft.ChunkRequest, maxBytes uint64) *raft.Chunk {
-	c := &raft.Chunk{RaftGroup: p.RaftGroup, To: p.From, Stream: p.Stream, First: p.Upto + 1, Unavailable: true}
+	c := &raft.Chunk{RaftGroup: p.RaftGroup, To: p.From, Stream: p.Stream, First: p.Next, Unavailable: true}
 	r := mgr.localReplicaOf(p.RaftGroup)
 	if r == 0 || mgr.isOutOfService(r) {
 		return c
@@ -22,6 +26,9 @@ func (mgr *Manager) readForRepair(p *raft.ChunkRequest, maxBytes uint64) *raft.C
 		last = mgr.committedOnDisk(p.RaftGroup, r)
 	}
 	if last < p.Next {
+		if state, err := State(mgr.Disk, r); err == nil && state.Last.Index < p.Next {
+			c.First = p.Upto + 1
+		}
 		return c
 	}
 
@@ -38,8 +45,7 @@ func (mgr *Manager) readForRepair(p *raft.ChunkRequest, maxBytes uint64) *raft.C
 		return c
 	}
 
-	c.First, c.Entries = p.Next, entries
-	c.Unavailable, c.Committed = false, true
+	c.Entries, c.Unavailable, c.Committed = entries, false, true
 	return c
 }
 

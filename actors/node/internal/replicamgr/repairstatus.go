@@ -3,6 +3,7 @@ package replicamgr
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/troupe-mq/troupe/actors"
@@ -16,10 +17,9 @@ const (
 	// salvageRemedy is the advice for corrupt data that has no other copy.
 	salvageRemedy = "restore the files, or stop the node and recover the intact records with `troupe salvage`"
 
-	// replicatedRemedy is the advice if the Raft group has other members. Salvage would discard the
-	// replica and leave it to them, although they cannot supply the data either.
-	replicatedRemedy = "no reachable replica has an intact copy; start any stopped replica, restore the files, " +
-		"or follow the runbook corrupt-log"
+	// replicatedRemedy is the advice if no other member has the data either. Salvage would discard the
+	// replica and leave it to them.
+	replicatedRemedy = "no other replica has an intact copy; restore the files, or follow the runbook corrupt-log"
 )
 
 // maxReportedRanges limits the offset ranges in the status of one replica.
@@ -28,9 +28,9 @@ const maxReportedRanges = 8
 // RepairedEntries returns the number of entries that were repaired since the node started.
 func (mgr *Manager) RepairedEntries() int64 { return mgr.repairedEntries.Load() }
 
-// CorruptLogs describes the replicas with corrupt data that no other replica has supplied.
+// CorruptLogs describes the replicas with corrupt data whose reads fail.
 func (mgr *Manager) CorruptLogs() (all []clusterhealth.Condition) {
-	for _, s := range mgr.repairs.stalled() {
+	for _, s := range slices.Concat(mgr.repairs.summarize(noCopy), mgr.repairs.summarize(waiting)) {
 		detail := s.oldest.cause.Error()
 		if len(s.offsets) > maxReportedRanges {
 			s.offsets = append(s.offsets[:maxReportedRanges], "more")
@@ -39,9 +39,15 @@ func (mgr *Manager) CorruptLogs() (all []clusterhealth.Condition) {
 			detail = fmt.Sprintf("cannot read offsets %s: %s", strings.Join(s.offsets, ", "), detail)
 		}
 
-		remedy := salvageRemedy
-		if !mgr.isOnlyMember(s.job.raftGroup) {
-			remedy = replicatedRemedy
+		kind := clusterhealth.LogCorrupt
+		switch {
+		case s.oldest.state == waiting:
+			kind = clusterhealth.RepairWaiting
+			detail = strings.Join(s.oldest.obstacles, "; ") + "; " + detail
+		case mgr.isOnlyMember(s.job.raftGroup):
+			detail += "; " + salvageRemedy
+		default:
+			detail += "; " + replicatedRemedy
 		}
 
 		var phase clusterhealth.Phase
@@ -52,10 +58,10 @@ func (mgr *Manager) CorruptLogs() (all []clusterhealth.Condition) {
 		all = append(all, clusterhealth.Condition{
 			RaftGroup: s.job.raftGroup,
 			Replica:   s.job.replica,
-			Kind:      clusterhealth.LogCorrupt,
+			Kind:      kind,
 			Phase:     phase,
 			MS:        mgr.nodeCtx.Now().Sub(s.oldest.since).Milliseconds(),
-			Detail:    detail + "; " + remedy,
+			Detail:    detail,
 		})
 	}
 	return all

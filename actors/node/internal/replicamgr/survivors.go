@@ -50,8 +50,8 @@ func (mgr *Manager) Survivors() ([]recovery.Survivor, error) {
 	}
 
 	// Such a replica cannot open without another, so it cannot lead a recovery.
-	for _, s := range mgr.repairs.stalled() {
-		if j := s.job; table.byRaftGroup[j.raftGroup] == nil && !mgr.lost.has(j.replica) {
+	for _, j := range mgr.repairs.stalledJobs() {
+		if table.byRaftGroup[j.raftGroup] == nil && !mgr.lost.has(j.replica) {
 			all = append(all, recovery.Survivor{
 				RaftGroup: j.raftGroup, Replica: j.replica, Node: mgr.nodeCtx.ID, OutOfService: true,
 			})
@@ -101,6 +101,11 @@ func (mgr *Manager) checkAllOpen(
 		return errLoadingMetadata
 	}
 
+	stalled := make(map[storage.ReplicaID]bool)
+	for _, j := range mgr.repairs.stalledJobs() {
+		stalled[j.replica] = true
+	}
+
 	pending := 0
 	for s, p := range i.ReplicasOnNode(mgr.nodeCtx.ID, mgr.nodeCtx.Identity().Incarnation) {
 		r := p.Replica.ID
@@ -110,7 +115,7 @@ func (mgr *Manager) checkAllOpen(
 		_, known := states[r]
 		// A stale image may list a deleted replica.
 		deleted := !known && (r <= maxCreated || mgr.Disk.IsRemoved(r))
-		if !running && !deleted && !mgr.lost.has(r) && !mgr.repairs.isStalled(r) {
+		if !running && !deleted && !mgr.lost.has(r) && !stalled[r] {
 			pending++
 		}
 	}

@@ -191,6 +191,7 @@ func (s *clusterSurvey) mergeCauses(observed []Cause, nodes []int32, isRelevant 
 
 	// Only the status can distinguish an election from replicas that are unable to vote.
 	hasUnusableReplica := rootKinds[diagnosis.Code(clusterhealth.LogCorrupt)] ||
+		rootKinds[diagnosis.Code(clusterhealth.RepairWaiting)] ||
 		rootKinds[diagnosis.Code(clusterhealth.OutOfService)]
 	isElecting := slices.ContainsFunc(CausesOf(s.status.Findings), func(f Cause) bool {
 		return f.Code == diagnosis.NoLeader
