@@ -81,16 +81,13 @@ var adminReads = []orderedRequest{
 	},
 }
 
+// produceToBoth appends to both partitions. Like the Java producer, it varies their order.
+func produceToBoth(n int32) kmsg.Request {
+	return orderedProduce(make([]batch.Record, n), n%2, 1-n%2)
+}
+
 var dataWrites = []orderedRequest{
-	func(n int32) kmsg.Request {
-		partition := kmsg.ProduceRequestTopicPartition{Records: batch.Build(make([]batch.Record, n))}
-		return &kmsg.ProduceRequest{
-			Version: 7, Acks: -1, TimeoutMillis: orderTimeoutMillis,
-			Topics: []kmsg.ProduceRequestTopic{
-				{Topic: orderDataTopic, Partitions: []kmsg.ProduceRequestTopicPartition{partition}},
-			},
-		}
-	},
+	produceToBoth,
 	func(int32) kmsg.Request {
 		return &kmsg.DeleteRecordsRequest{Version: 1, TimeoutMillis: orderTimeoutMillis, Topics: []kmsg.DeleteRecordsRequestTopic{
 			{Topic: orderDataTopic, Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Offset: -1}}},
@@ -114,6 +111,36 @@ var dataReads = []orderedRequest{
 	},
 }
 
+// orderedProduce returns a request that appends the records to each of the partitions.
+func orderedProduce(records []batch.Record, partitions ...int32) kmsg.Request {
+	topic := kmsg.ProduceRequestTopic{Topic: orderDataTopic}
+	for _, p := range partitions {
+		partition := kmsg.ProduceRequestTopicPartition{Partition: p, Records: batch.Build(records)}
+		topic.Partitions = append(topic.Partitions, partition)
+	}
+	return &kmsg.ProduceRequest{
+		Version: 7, Acks: -1, TimeoutMillis: orderTimeoutMillis, Topics: []kmsg.ProduceRequestTopic{topic},
+	}
+}
+
+// exhaustProducerQuota sets a quota and uses up its burst allowance of ten seconds. The quota then
+// throttles each small Produce request for a few milliseconds.
+func exhaustProducerQuota(t *testing.T, client *rawTxnClient) {
+	const bytesPerSecond = 100_000
+	altered := client.roundTrip(&kmsg.AlterClientQuotasRequest{Entries: []kmsg.AlterClientQuotasRequestEntry{{
+		Entity: []kmsg.AlterClientQuotasRequestEntryEntity{{Type: "client-id"}},
+		Ops:    []kmsg.AlterClientQuotasRequestEntryOp{{Key: "producer_byte_rate", Value: bytesPerSecond}},
+	}}}, 0).(*kmsg.AlterClientQuotasResponse)
+	if code := altered.Entries[0].ErrorCode; code != 0 {
+		t.Fatalf("set the quota: got error code %d, want 0", code)
+	}
+
+	burst := orderedProduce([]batch.Record{{Value: make([]byte, 10*bytesPerSecond)}}, 0)
+	if code := client.roundTrip(burst, 7).(*kmsg.ProduceResponse).Topics[0].Partitions[0].ErrorCode; code != 0 {
+		t.Fatalf("use the burst allowance: got error code %d, want 0", code)
+	}
+}
+
 func commitRequest(partition int32, offset int64) kmsg.Request {
 	return &kmsg.OffsetCommitRequest{Version: 5, Group: orderGroup, Generation: -1, Topics: []kmsg.OffsetCommitRequestTopic{
 		{Topic: orderDataTopic, Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Partition: partition, Offset: offset}}},
@@ -133,6 +160,9 @@ func orderedResult(response kmsg.Response) string {
 		return fmt.Sprintf("error %d, %d partitions", r.Topics[0].ErrorCode, len(r.Topics[0].Partitions))
 	case *kmsg.CreateTopicsResponse:
 		return fmt.Sprint("error ", r.Topics[0].ErrorCode)
+	case *kmsg.ProduceResponse:
+		r.ThrottleMillis = 0
+		return fmt.Sprintf("%q", r.AppendTo(nil))
 	default:
 		return fmt.Sprintf("%q", response.AppendTo(nil))
 	}
@@ -163,9 +193,11 @@ func TestPipelinedRequestsTakeEffectInOrder(t *testing.T) {
 		name          string
 		nodes         int
 		writes, reads []orderedRequest
+		hasQuota      bool
 	}{
 		{name: "one node", nodes: 1, writes: slices.Concat(adminWrites, dataWrites), reads: slices.Concat(adminReads, dataReads)},
 		{name: "three nodes", nodes: 3, writes: adminWrites, reads: adminReads},
+		{name: "producer quota", nodes: 1, writes: []orderedRequest{produceToBoth}, reads: dataReads, hasQuota: true},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
@@ -186,6 +218,10 @@ func TestPipelinedRequestsTakeEffectInOrder(t *testing.T) {
 			}
 
 			pipelining, awaiting := dialOrderCluster(t, test.nodes), dialOrderCluster(t, test.nodes)
+			if test.hasQuota {
+				exhaustProducerQuota(t, awaiting)
+				exhaustProducerQuota(t, pipelining)
+			}
 			pipelining.send(requests...)
 
 			for i, r := range requests {

@@ -77,27 +77,6 @@ func TestProduceQuotaThrottlesClient(t *testing.T) {
 	}
 }
 
-// A multi-partition write that exceeds the quota is paced, and every partition is written.
-func TestThrottledProduceWritesAllPartitions(t *testing.T) {
-	c := inprocess.Start(t, troupetest.Topic("orders", 3))
-	id := limitedProducerID(t, c)
-	client := c.Client(kgo.ClientID(id), kgo.ProducerBatchCompression(kgo.NoCompression()),
-		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(100*time.Millisecond))
-	var records []*kgo.Record
-	for partition := range int32(3) {
-		records = append(records, &kgo.Record{Topic: "orders", Partition: partition, Value: make([]byte, 350_000)})
-	}
-	if err := client.ProduceSync(t.Context(), records...).FirstErr(); err != nil {
-		t.Fatal(err)
-	}
-	ends := must(kadm.NewClient(c.Client()).ListEndOffsets(t.Context(), "orders"))(t)
-	ends.Each(func(o kadm.ListedOffset) {
-		if o.Err != nil || o.Offset != 1 {
-			t.Errorf("%+v", o)
-		}
-	})
-}
-
 // Throttling one tenant for several seconds must not increase another tenant's latency.
 func TestThrottledClientDoesNotDelayOtherClients(t *testing.T) {
 	longtest.Require(t)

@@ -8,9 +8,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/troupe-mq/troupe/actors/kafka/quota"
-	"github.com/troupe-mq/troupe/actors/monitoring/inflight"
-	"github.com/troupe-mq/troupe/actors/monitoring/latency"
-	"github.com/troupe-mq/troupe/actors/replica"
 	"github.com/troupe-mq/troupe/actors/security/authz"
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/raft/metadata"
@@ -152,68 +149,4 @@ func (c *Call) chargeMutationQuota(partitions int, minStrictVersion int16) error
 			wait.Round(time.Millisecond))
 	}
 	return nil
-}
-
-// partitionAppend is the part of a Produce request for one partition.
-type partitionAppend struct {
-	replica *replica.Ref
-	records *replica.AppendRequest
-}
-
-// appendOrDefer sends records to their replica. If the client is throttled, it queues them for
-// scheduleDeferredAppends instead.
-func (p *produceState) appendOrDefer(part partitionAppend) {
-	if u := p.call.usage; u == nil || u.throttledUntil.IsZero() {
-		part.replica.Append(part.records)
-		return
-	}
-	p.deferred = append(p.deferred, part)
-}
-
-// scheduleDeferredAppends spreads the queued appends over the throttle time. The connection reads
-// no further request until all are sent, which preserves record order.
-func (p *produceState) scheduleDeferredAppends(timeout time.Duration) {
-	if len(p.deferred) == 0 {
-		return
-	}
-
-	sizes := make([]int, len(p.deferred))
-	for i, part := range p.deferred {
-		sizes[i] = len(part.records.Batches)
-	}
-
-	throttleTime := p.call.usage.throttledUntil.Sub(p.call.Cluster.Runtime().Now())
-	delays := quota.SpreadDelays(throttleTime, timeout, sizes)
-	runAtDelays(p.call.Cluster, delays, func(i int) {
-		part := p.deferred[i]
-		if trace := part.records.Trace; trace != nil && delays[i] > 0 {
-			trace.RecordStage("quota", latency.Now())
-		}
-		part.replica.Append(part.records)
-	})
-}
-
-// runAtDelays calls do(i) once delays[i] has elapsed from now. The calls are sequential and in
-// index order.
-func runAtDelays(c LocalNode, delays []time.Duration, do func(i int)) {
-	runtime := c.Runtime()
-	counters := c.InFlight()
-	start := c.Runtime().Now()
-	var runFrom func(i int)
-	runFrom = func(i int) {
-		for ; i < len(delays); i++ {
-			if left := delays[i] - runtime.Now().Sub(start); left > 0 {
-				counters.Acquire(inflight.Waits, 1)
-				runtime.After(left, func() {
-					counters.Release(inflight.Waits, 1)
-					do(i)
-					runFrom(i + 1)
-				})
-				return
-			}
-			do(i)
-		}
-	}
-
-	runFrom(0)
 }

@@ -1,57 +1,60 @@
 package handler
 
 import (
-	"slices"
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/troupe-mq/troupe/actors"
-	"github.com/troupe-mq/troupe/actors/monitoring/inflight"
+	"github.com/troupe-mq/troupe/actors/kafka/quota"
+	"github.com/troupe-mq/troupe/actors/kafka/server"
+	"github.com/troupe-mq/troupe/protocol/batch"
 )
 
-// manualClockCluster queues timers for the test to run. Each advances the clock by its duration
-// plus lateness.
-type manualClockCluster struct {
-	*fakeCluster
+// lateTimerCluster tracks quota usage. Its timers are late, as on a busy machine.
+type lateTimerCluster struct {
+	*idleSession
 	actors.Goroutines
-	now time.Time
-	due []func()
+	tracker *quota.Manager
 }
 
-const lateness = 10 * time.Millisecond
+func (c lateTimerCluster) Quotas() *quota.Manager  { return c.tracker }
+func (c lateTimerCluster) Runtime() actors.Runtime { return c }
 
-func (c *manualClockCluster) Runtime() actors.Runtime { return c }
-func (c *manualClockCluster) Now() time.Time          { return c.now }
-func (c *manualClockCluster) After(d time.Duration, f func()) actors.Timer {
-	c.due = append(c.due, func() {
-		c.now = c.now.Add(d + lateness)
-		f()
-	})
-	return nil
+func (c lateTimerCluster) After(d time.Duration, f func()) actors.Timer {
+	return c.Goroutines.After(d+time.Hour, f)
 }
 
-// Calls run in order and never early, and timer lateness does not accumulate.
-func TestRunAtDelaysOrderAndTiming(t *testing.T) {
-	c := &manualClockCluster{fakeCluster: &fakeCluster{}, now: time.Unix(1000, 0)}
-	start, got := c.now, []time.Duration(nil)
-	runAtDelays(c, []time.Duration{0, time.Second, time.Second + lateness/2, 2 * time.Second}, func(i int) {
-		if i != len(got) {
-			t.Errorf("got call %d, want call %d", i, len(got))
-		}
-		got = append(got, c.now.Sub(start))
+// The reader handles the next request as soon as the throttle time ends, so the order of the
+// appends must not depend on a timer.
+func TestThrottledProduceIsNotOvertaken(t *testing.T) {
+	c := lateTimerCluster{idleSession: newIdleSession(t), tracker: quota.NewManager()}
+	callHandler[*kmsg.AlterClientQuotasResponse](t, c, alterClientQuotas, &kmsg.AlterClientQuotasRequest{
+		Entries: []kmsg.AlterClientQuotasRequestEntry{quotaEntry("client-id", new("greedy"), "producer_byte_rate", 1)},
 	})
-	for ; len(c.due) > 0; c.due = c.due[1:] {
-		if waits := c.counters.Read()[inflight.Waits.String()]; waits != 1 {
-			t.Errorf("got %d in-flight waits, want 1", waits)
+	handle := func(call *Call) {
+		call.ClientID = "greedy"
+		call.handleWithQuotas(c.Image().Quotas, produce)
+	}
+	send := func(partitions ...int32) *server.Pending {
+		topic := kmsg.ProduceRequestTopic{Topic: "wide"}
+		for _, p := range partitions {
+			records := batch.Build([]batch.Record{{Timestamp: time.Now().UnixMilli()}})
+			topic.Partitions = append(topic.Partitions, kmsg.ProduceRequestTopicPartition{Partition: p, Records: records})
 		}
-		c.due[0]()
+		return startHandler(t, c, handle,
+			&kmsg.ProduceRequest{Version: 9, Acks: 1, TimeoutMillis: 30_000, Topics: []kmsg.ProduceRequestTopic{topic}})
 	}
-	if want := []time.Duration{
-		0, time.Second + lateness, time.Second + lateness, 2*time.Second + lateness,
-	}; !slices.Equal(got, want) {
-		t.Errorf("got delays %v, want %v", got, want)
+
+	first := send(0, 1)
+	second := send(1)
+
+	got := awaitResponse[*kmsg.ProduceResponse](t, second).Topics[0].Partitions[0]
+	if got.BaseOffset != 1 {
+		t.Fatalf("second request: got offset %d and error code %d, want offset 1", got.BaseOffset, got.ErrorCode)
 	}
-	if open := c.counters.Read().Outstanding(); open != "" {
-		t.Errorf("leaked in-flight counters: %s", open)
+	if throttle := awaitResponse[*kmsg.ProduceResponse](t, first).ThrottleMillis; throttle <= 0 {
+		t.Errorf("first request: got a throttle time of %d ms, want a positive one", throttle)
 	}
 }

@@ -36,7 +36,7 @@ import (
 // connection's reader validates the batches and sends them to their replicas before it reads the
 // next request, which preserves the order of pipelined records. It does not wait for the commits:
 // the replica actors report their results concurrently with the reader and the timer, under mu. A
-// throttled request is sent later instead (see scheduleDeferredAppends).
+// quota must not delay the appends, because the next request could then overtake them.
 //
 // A timeout answers the client but does not withdraw the appends, which may still commit. The
 // request therefore retains the memory of its records until every append has committed or failed.
@@ -45,11 +45,10 @@ type produceState struct {
 	call             *Call
 	response         *kmsg.ProduceResponse
 	acks             int16
-	deadline         time.Time         // end of the request's timeout
-	recordErrorCount int               // record errors in the response; used only by the reader goroutine
-	firstTxnBatches  int               // see countFirstTxnBatches
-	deferred         []partitionAppend // appends delayed by throttling
-	schemas          host.Validator    // nil unless a topic validates schemas; used only by the reader goroutine
+	deadline         time.Time      // end of the request's timeout
+	recordErrorCount int            // record errors in the response; used only by the reader goroutine
+	firstTxnBatches  int            // see countFirstTxnBatches
+	schemas          host.Validator // nil unless a topic validates schemas; used only by the reader goroutine
 
 	rejections *connectionRejections
 
@@ -102,7 +101,6 @@ func produce(c *Call) {
 	request.Topics = nil // The replicas copy the records, so the frame can be freed before they are committed.
 	p.schemas = nil
 
-	p.scheduleDeferredAppends(timeout)
 	if request.Acks != 0 {
 		p.startTimeout(timeout)
 	}
@@ -380,7 +378,7 @@ func (p *produceState) appendPartition(
 		p.prepareWaitAfterCommit(appendRequest, len(request.Records))
 	}
 
-	p.appendOrDefer(partitionAppend{replica: leader.ref, records: appendRequest})
+	leader.ref.Append(appendRequest)
 	return nil
 }
 

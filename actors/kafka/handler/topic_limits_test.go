@@ -47,6 +47,11 @@ func (c *limitedCluster) IsMetaLeader() bool                  { return true }
 // minute.
 func callHandler[R kmsg.Response](t *testing.T, c Cluster, handle func(*Call), body kmsg.Request) R {
 	t.Helper()
+	return awaitResponse[R](t, startHandler(t, c, handle, body))
+}
+
+// startHandler is like callHandler, but does not wait for the response.
+func startHandler(t *testing.T, c Cluster, handle func(*Call), body kmsg.Request) *server.Pending {
 	p := server.NewPending()
 	closed := make(chan struct{})
 	t.Cleanup(func() { close(closed) })
@@ -58,13 +63,13 @@ func callHandler[R kmsg.Response](t *testing.T, c Cluster, handle func(*Call), b
 		},
 		Cluster: c, log: slog.New(slog.DiscardHandler), pending: p,
 	})
-	select {
-	case <-p.Ready():
-		return p.Response().(R)
-	case <-time.After(polltest.HangTimeout):
-		t.Fatalf("%T: timed out waiting for the response", body)
-		panic("not reached")
-	}
+	return p
+}
+
+func awaitResponse[R kmsg.Response](t *testing.T, p *server.Pending) R {
+	t.Helper()
+	polltest.Receive(t, "the response", p.Ready())
+	return p.Response().(R)
 }
 
 // fakeAddr is a net.Addr for a test client.
