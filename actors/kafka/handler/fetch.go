@@ -1,7 +1,6 @@
 package handler
 
 import (
-	"errors"
 	"sync/atomic"
 	"time"
 
@@ -79,8 +78,8 @@ type fetchRedirect struct {
 	topic, index int // position in the response
 }
 
-// fetch handles a Fetch request. It responds immediately if MinBytes are available, an error occurs
-// or MaxWaitMillis is not positive. Otherwise it waits on a new goroutine.
+// fetch handles a Fetch request. It responds immediately if MinBytes are available, an error ends
+// the wait or MaxWaitMillis is not positive. Otherwise it waits on a new goroutine.
 func (s *fetchSessions) fetch(c *Call) {
 	f := &fetchState{call: c, request: c.Body.(*kmsg.FetchRequest), sessions: s}
 	_, f.isProbe = clusterinfo.FindDiagnosisTag(&f.request.UnknownTags)
@@ -257,8 +256,8 @@ type fetchResult struct {
 	maxBytes       int              // maximum record bytes in the response
 	bytes          int
 	truncatedBytes int // capacity left unused because the next batch did not fit
-	// respondNow is set if a partition has an error, a diverging epoch or a preferred read replica,
-	// which must be returned without waiting.
+	// respondNow is set if a partition has a diverging epoch, a preferred read replica or an error
+	// that must be returned without waiting.
 	respondNow bool
 	loading    bool               // a partition is waiting for the object store or a repair
 	spans      []tracing.Span     // one per partition that returns traced batches
@@ -458,8 +457,12 @@ func (f *fetchState) readPartition(
 		// A replica delays its redirect like an empty result. Otherwise a client would loop without
 		// backoff between two nodes that name each other.
 		out.PreferredReadReplica = int32(f.redirectAfterError(local, err))
-		result.respondNow = result.respondNow || out.PreferredReadReplica < 0 || local.view == nil
 		out.ErrorCode = err.Kafka.Code
+		replicaRedirects := out.PreferredReadReplica >= 0 && local.view != nil
+		if !replicaRedirects && endsFetchWait(out.ErrorCode) {
+			result.respondNow = true
+		}
+
 		isLeadershipError := err.Kafka == kerr.NotLeaderForPartition || err.Kafka == kerr.FencedLeaderEpoch
 		if isLeadershipError && f.request.Version >= minFetchHintVersion {
 			p.rejected = local.partition
@@ -556,9 +559,8 @@ func (f *fetchState) readRecords(
 		return nil // The replica wakes the fetch when the records are loaded.
 	}
 	if err != nil {
-		// Clients retry immediately, so an object store failure is reported only after the wait.
-		result.respondNow = result.respondNow || !errors.Is(err, logreader.ErrRemote)
 		out.ErrorCode = protocol.Code(err)
+		result.respondNow = result.respondNow || endsFetchWait(out.ErrorCode)
 		f.call.recordFailure(kmsg.Fetch, v.RaftGroup, cached.request.FetchOffset, err)
 		return nil
 	}

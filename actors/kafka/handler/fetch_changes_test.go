@@ -44,6 +44,7 @@ type idleSession struct {
 	authz.AllowAll
 	t         *testing.T
 	sessions  *fetchSessions
+	store     *memory.Store
 	replicas  map[storage.RaftGroupID]*replica.Ref
 	now       time.Time
 	id, epoch int32
@@ -64,6 +65,7 @@ func newIdleSession(t *testing.T) *idleSession {
 	s := &idleSession{
 		limitedCluster: &limitedCluster{newFakeCluster(t, 3), 1000},
 		t:              t,
+		store:          memory.New(),
 		replicas:       map[storage.RaftGroupID]*replica.Ref{},
 		now:            time.Now(),
 	}
@@ -73,8 +75,7 @@ func newIdleSession(t *testing.T) *idleSession {
 		Name: "wide", ID: metadata.TopicID{2},
 		Placement: slices.Repeat([][]metadata.NodeID{{1}}, idleSessionPartitions),
 	}})
-	store := memory.New()
-	writer := groupcommit.New(store, groupcommit.Options{Fatal: func(err error) { panic(err) }})
+	writer := groupcommit.New(s.store, groupcommit.Options{Fatal: func(err error) { panic(err) }})
 	system := actors.NewSystem(actors.Options{
 		Logger: slog.New(slog.DiscardHandler),
 		Fatal:  func(_ string, cause any, _ []byte) { panic(cause) },
@@ -86,12 +87,12 @@ func newIdleSession(t *testing.T) *idleSession {
 	for _, p := range s.Image().Topics["wide"].Partitions {
 		id := p.Replicas[0].ID
 		initial := raft.Bootstrap(p.RaftGroup, id, []storage.ReplicaID{id}, nil)
-		if err := store.Write([]storage.Append{initial}); err != nil {
+		if err := s.store.Write([]storage.Append{initial}); err != nil {
 			t.Fatal(err)
 		}
 		ref, err := replica.OpenPartition(replica.Options{
 			RaftGroup: p.RaftGroup, Replica: id, Self: 1, Members: replica.Members{{Replica: id, Node: 1}},
-			State: initial.State, Store: store, Node: soleVoterNode{writer},
+			State: initial.State, Store: s.store, Node: soleVoterNode{writer},
 			Now: func() int64 { return time.Now().UnixMilli() },
 		}, func(a *replica.Actor) (replica.Mailbox, error) {
 			address, err := system.Spawn(a.Name(), a)

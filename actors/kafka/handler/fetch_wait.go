@@ -4,6 +4,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
 	"github.com/troupe-mq/troupe/actors/replica"
 	"github.com/troupe-mq/troupe/protocol/fairshare"
 	"github.com/troupe-mq/troupe/raft/metadata"
@@ -39,6 +41,10 @@ func (f *fetchState) wait() {
 		}
 	}
 }
+
+// endsFetchWait reports whether a partition's error is returned immediately. A storage error waits
+// like an empty result, because it can last, and clients repeat the fetch without a backoff.
+func endsFetchWait(errorCode int16) bool { return errorCode != kerr.KafkaStorageError.Code }
 
 // watchActive watches the local replicas of the session's authorized active partitions. The returned channel
 // receives a signal when any partition changes. It is nil if the fetch is superseded.
@@ -86,7 +92,7 @@ func (p *logProgress) add(other logProgress) {
 }
 
 // canSkipRead reports whether another read is certain to return less than MinBytes. It returns
-// false if any partition has an error or a redirect to report. The caller must hold f.session.mu.
+// false if any partition has a redirect or no usable replica. The caller must hold f.session.mu.
 func (f *fetchState) canSkipRead(image *metadata.Image) bool {
 	if f.missingBytes == 0 {
 		return false

@@ -176,11 +176,8 @@ type shareFetchResult struct {
 	sharepartition.FetchResult
 }
 
-// endsWait reports whether the result is returned immediately. A storage error, such as a failed
-// remote read, is returned only after the wait, because clients retry without a backoff.
-func (r shareFetchResult) endsWait() bool {
-	return r.Err == nil || r.Err.Kafka != kerr.KafkaStorageError
-}
+// endsWait reports whether the result is returned immediately.
+func (r shareFetchResult) endsWait() bool { return r.Err == nil || endsFetchWait(r.Err.Kafka.Code) }
 
 // minShareResponseBytes is the smallest response estimate, which leaves room for larger records.
 const minShareResponseBytes = 1 << 20
