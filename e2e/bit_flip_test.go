@@ -30,9 +30,11 @@ func TestBitFlipsHeal(t *testing.T) {
 		bulkFiles = "*.vlog"
 	}
 
-	rounds := [][]string{{"*.sst", "MANIFEST"}, {"*.vlog", bulkFiles, "KEYREGISTRY", "*"}}
-	flips := 6
-	if os.Getenv("E2E_LONG") != "" {
+	rounds := [][]string{{"*.sst", "MANIFEST"}, {"*.sst"}, {"*.vlog", bulkFiles, "KEYREGISTRY", "*"}}
+	wantOutcomes := []string{outcomeQuarantined, outcomeRepaired} // of the first rounds
+	flips := 7
+	isLong := os.Getenv("E2E_LONG") != ""
+	if isLong {
 		for ; flips < longFlips; flips++ {
 			rounds = append(rounds, []string{"*"})
 		}
@@ -40,7 +42,7 @@ func TestBitFlipsHeal(t *testing.T) {
 
 	random := rand.New(rand.NewPCG(longtest.Seed(t), 0))
 	r := startRejoin(t)
-	if len(rounds) > 2 {
+	if isLong {
 		// Reduce the load, because the last round rebuilds the data from all rounds.
 		r.produceInterval = 20 * time.Millisecond
 	}
@@ -60,8 +62,8 @@ func TestBitFlipsHeal(t *testing.T) {
 		t.Logf("round %d: node %d, %s: %s; recovered after %s", i+1, r.victim.ID, strings.Join(locations, ", "),
 			outcome, time.Since(begin).Round(100*time.Millisecond))
 
-		if i == 0 && outcome != outcomeQuarantined {
-			t.Errorf("corrupt SSTable and manifest: got outcome %q, want %q", outcome, outcomeQuarantined)
+		if i < len(wantOutcomes) && outcome != wantOutcomes[i] {
+			t.Errorf("flips in %v: got outcome %q, want %q", patterns, outcome, wantOutcomes[i])
 		}
 	}
 	t.Logf("%d bits flipped in %d rounds: %v", flips, len(rounds), outcomes)
@@ -78,8 +80,10 @@ func TestBitFlipsHeal(t *testing.T) {
 	}
 }
 
-// outcomeQuarantined is the outcome of corruption that invalidates the entire store.
-const outcomeQuarantined = "store quarantined"
+const (
+	outcomeQuarantined = "store quarantined" // the corruption invalidates the entire store
+	outcomeRepaired    = "repaired"          // the node retains all its replicas
+)
 
 // flipBitsAndRecover stops the victim, flips one bit per file pattern and waits for recovery. It
 // returns the corrupted locations and the outcome.
@@ -116,7 +120,7 @@ func (r *rejoinFixture) flipBitsAndRecover(random *rand.Rand, patterns []string)
 	case code != 0:
 		outcome = "found by verify"
 	case after.repaired > before.repaired:
-		outcome = "repaired"
+		outcome = outcomeRepaired
 	default:
 		outcome = "unused space"
 	}

@@ -33,12 +33,12 @@ func TestCorruptMajorityWaitsForRepair(t *testing.T) {
 
 	// Corrupt the stores of two nodes.
 	victims := r.c.Nodes[1:]
-	var flipped []cluster.BitFlip
+	var flipped [][]cluster.BitFlip
 	for _, n := range victims {
 		n.Stop() // Shutdown flushes SSTables.
 	}
 	for _, n := range victims {
-		flipped = append(flipped, n.Flip(random, "*.sst"))
+		flipped = append(flipped, n.FlipTwo(random, "*.sst"))
 		n.Start()
 	}
 
@@ -106,7 +106,7 @@ func TestScrubDetectsColdCorruption(t *testing.T) {
 	c.WaitInSync(rejoinTopic)
 	waitCompacted(t, r.victim)
 	r.victim.ExpectCrash()
-	t.Logf("flipped %s", r.victim.Flip(rand.New(rand.NewPCG(1, 1)), "*.sst"))
+	t.Logf("flipped %s", r.victim.FlipTwo(rand.New(rand.NewPCG(1, 1)), "*.sst"))
 	if code, out := r.victim.WaitExit(polltest.HangTimeout); code == 0 {
 		t.Fatalf("the node with a corrupt SSTable exited with code 0, want a failure:\n%s", out)
 	}

@@ -385,7 +385,7 @@ func TestQuarantine(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	content[len(content)/2] ^= 4
+	content[len(content)/2] ^= 0xff // Open would correct a single bit
 	if err := os.WriteFile(table, content, 0o600); err != nil {
 		t.Fatal(err)
 	}

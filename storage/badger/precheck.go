@@ -23,9 +23,9 @@ import (
 )
 
 // checkFiles validates the store's files before Badger opens them, because Badger panics on some
-// corruption and silently discards data on other corruption. It repairs parts that contain no
-// Troupe data. An error that wraps storage.ErrCorrupt means that the store is unreadable. A locked
-// directory is skipped, and Badger reports the conflict.
+// corruption and silently discards data on other corruption. It repairs flipped bits in tables, and
+// parts that contain no Troupe data. An error that wraps storage.ErrCorrupt means that the store is
+// unreadable. A locked directory is skipped, and Badger reports the conflict.
 func (o *Options) checkFiles(log *failStopLogger, closedCleanly bool) (repairs []string, err error) {
 	unlock, err := files.Lock(o.Dir, false)
 	if err != nil {
@@ -61,11 +61,11 @@ func (o *Options) checkFiles(log *failStopLogger, closedCleanly bool) (repairs [
 	return append(repairs, corrected...), checkMemTables(o.Dir, flushed)
 }
 
-// checkOrCorrectTables is like checkTables, but corrects single-bit errors if the store is
-// irreplaceable. It describes each repair.
+// checkOrCorrectTables is like checkTables, but corrects single-bit errors, which would otherwise
+// cost the whole store. It describes each repair.
 func (o *Options) checkOrCorrectTables(ids []uint64) (newest uint64, repairs []string, err error) {
 	newest, err = checkTables(o.Dir, ids, o.progress)
-	if !o.Irreplaceable || !errors.Is(err, storage.ErrCorrupt) {
+	if !errors.Is(err, storage.ErrCorrupt) {
 		return newest, nil, err
 	}
 

@@ -89,14 +89,15 @@ func TestOpenChecksTablesOfInterruptedCompaction(t *testing.T) {
 				&pb.ManifestChange{Id: 1, Op: pb.ManifestChange_DELETE},
 			))
 			corrupt := bytes.Clone(s.table)
-			corrupt[len(corrupt)-4] ^= 1 // the length of the index checksum
+			corrupt[len(corrupt)-4] ^= 0b11 // the length of the index checksum
 			s.replace(name, corrupt)
 
 			o := testOptions(t, s.dir)
 			_, err := Open(o)
 			checkCorrupt(t, "Open", err, "table "+name)
 
-			o.Irreplaceable = true // corrects the bit
+			corrupt[len(corrupt)-4] ^= 0b10 // Open corrects the remaining bit
+			s.replace(name, corrupt)
 			s.checkIntact(o)
 		})
 	}

@@ -120,6 +120,13 @@ func (n *Node) Flip(random *rand.Rand, pattern string) BitFlip {
 	return n.flipBit(f, random.Int64N(writtenSize(n, f)), random.IntN(8))
 }
 
+// FlipTwo is like Flip, but flips two bits of one byte, which the store cannot correct.
+func (n *Node) FlipTwo(random *rand.Rand, pattern string) []BitFlip {
+	n.t.Helper()
+	first := n.Flip(random, pattern)
+	return []BitFlip{first, n.flipBit(first.File, first.At, (first.Bit+1)%8)}
+}
+
 // FlipAt flips one bit in the first occurrence of text in the extent files, or else in the value
 // log. The node must have stored the text; see WaitCaughtUp.
 func (n *Node) FlipAt(text string) BitFlip {
@@ -140,8 +147,8 @@ func (n *Node) FlipAt(text string) BitFlip {
 	return BitFlip{}
 }
 
-// Repair restores a stopped node's quarantined store and reverts the bit flip.
-func (n *Node) Repair(quarantined string, f BitFlip) {
+// Repair restores a stopped node's quarantined store and reverts the bit flips.
+func (n *Node) Repair(quarantined string, flips []BitFlip) {
 	n.t.Helper()
 	n.requireStopped("repaired")
 
@@ -149,7 +156,9 @@ func (n *Node) Repair(quarantined string, f BitFlip) {
 	if err := errors.Join(os.RemoveAll(store), os.Rename(quarantined, store)); err != nil {
 		n.t.Fatalf("node %d: restore the quarantined store: %v", n.ID, err)
 	}
-	n.flipBit(f.File, f.At, f.Bit)
+	for _, f := range flips {
+		n.flipBit(f.File, f.At, f.Bit)
+	}
 }
 
 // QuarantinedStores returns the paths of the node's quarantined stores.

@@ -164,6 +164,6 @@ func (mgr *Manager) scrubTables() {
 		return
 	}
 	mgr.nodeCtx.FatalUnlessStopping(
-		fmt.Errorf("store is corrupt: %w; other nodes have its data, so restart this node to quarantine "+
-			"the store and rebuild it", err))
+		fmt.Errorf("store is corrupt: %w; other nodes have its data, so restart this node to repair "+
+			"or rebuild the store", err))
 }
