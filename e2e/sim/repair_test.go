@@ -128,6 +128,18 @@ func (c *repairCluster) requireProblem(kind clusterhealth.Kind, text string) {
 	}
 }
 
+// requireFindings checks that the status explains its problems with exactly the given findings.
+func (c *repairCluster) requireFindings(want ...string) {
+	c.t.Helper()
+	var got []string
+	for _, f := range c.assessHealth(c.RunningMachines()[0].Process).Findings {
+		got = append(got, string(f.Code))
+	}
+	if !slices.Equal(got, want) {
+		c.t.Errorf("got findings %q, want %q", got, want)
+	}
+}
+
 // requireNoDestructiveAdvice checks that the status suggests nothing that loses records.
 func (c *repairCluster) requireNoDestructiveAdvice() {
 	c.t.Helper()
@@ -300,7 +312,8 @@ func TestRebuildOfUnopenedReplicaWaitsForStoppedNode(t *testing.T) {
 		c.Start(c.Machines[1])
 		c.advance(repairWait)
 
-		c.requireProblem("leaderless", "node 2 (down)")
+		c.requireProblem("leaderless", "start node 2 (down)")
+		c.requireFindings("node-down", "repair-waiting")
 		c.requireProblem("repair-waiting", "node 2 is unreachable; start it")
 		c.requireNoDestructiveAdvice()
 		c.Start(c.Machines[2])

@@ -91,15 +91,27 @@ func (snap Snapshot) unexplainedRecovery(c *Cluster, node metadata.NodeID) *back
 	if i < 0 || hasFault {
 		return nil
 	}
+
+	// A replica that cannot start receives nothing, however good its link is.
+	unstarted := 0
+	for _, condition := range snap.Reports[node].Conditions {
+		if condition.Phase == CannotStart {
+			unstarted++
+		}
+	}
+	if unstarted > 0 && unstarted >= c.Recovering[i].Replicas {
+		return nil
+	}
 	return &c.Recovering[i]
 }
 
-// isOutageExplained reports whether a partition has no quorum although all its nodes are up. The
-// replicas that cannot vote have their own findings, and waiting for an election would not help.
+// isOutageExplained reports whether a partition has no quorum although a majority of its nodes is
+// up. The replicas that cannot vote and the stopped nodes have their own findings, and waiting for
+// an election would not help.
 func (snap Snapshot) isOutageExplained(part *metadata.Partition) bool {
 	up := snap.votersUp(part)
-	_, lacksQuorum := snap.votersWithoutQuorum(part, up)
-	return lacksQuorum && len(without(VoterNodes(part), up)) == 0
+	voters, lacksQuorum := snap.votersWithoutQuorum(part, up)
+	return lacksQuorum && len(intersect(voters, up)) > len(voters)/2
 }
 
 // isLagExplained reports whether a replica has a fault other than its lag. That fault has its own

@@ -205,7 +205,7 @@ func (t *repairTask) request(source replica.Member, next uint64, d *storage.Dama
 			}
 		}
 		if storeErr != nil {
-			return response, fmt.Errorf("failed to store the copy from node %d: %w", source.Node, storeErr)
+			return response, fmt.Errorf("failed to store the copy: %w", storeErr)
 		}
 		if response != nil {
 			return response, nil
