@@ -98,11 +98,11 @@ func checkRunning(nodes []adminapi.NodeVersion) error {
 		strings.Join(down, ", "))
 }
 
-// queryCluster uses the credentials of the other admin commands, or the node's admin token.
+// queryCluster uses the TLS settings of the other admin commands.
 func queryCluster(ctx context.Context, cfg *config.Config, address string) (runningCluster, error) {
 	a := &adminClient{
 		address: cmp.Or(address, startup.LocalAddress(cfg.HTTPListen)),
-		token:   cfg.AdminToken, caFile: os.Getenv("TROUPE_ADMIN_CA"),
+		caFile:  os.Getenv("TROUPE_ADMIN_CA"),
 	}
 	s, err := a.settings()
 	if err != nil {
