@@ -99,6 +99,9 @@ func (t *repairTask) runRound() (done bool) {
 	started := t.mgr.nodeCtx.Now()
 	t.deletedOn = nil
 	var obstacles []obstacle
+	if len(sources) == 0 && !t.mgr.isOnlyMember(t.job.raftGroup) {
+		obstacles = append(obstacles, obstacle{last: maxIndex, reason: "this node does not know the other replicas yet"})
+	}
 	for _, source := range sources {
 		obstacles = append(obstacles, t.repairFrom(source)...)
 	}
@@ -149,9 +152,9 @@ func (t *repairTask) repairFrom(source replica.Member) (obstacles []obstacle) {
 		}
 		next = max(next, f.damage.First)
 
-		// The requests for the later entries would fail in the same way.
 		c, err := t.request(source, next, f.damage)
 		if err != nil && !errors.Is(err, storage.ErrRepairMismatch) {
+			// The requests for the later entries would fail in the same way.
 			return append(obstacles, obstacle{first: next, last: maxIndex, reason: err.Error()})
 		}
 
