@@ -6,7 +6,6 @@ import (
 	"maps"
 	"reflect"
 	"slices"
-	"strings"
 
 	"github.com/troupe-mq/troupe/actors"
 	"github.com/troupe-mq/troupe/actors/component/nodectx"
@@ -51,17 +50,12 @@ func (r *Registry) Schema(name string) Schema { return r.handlers[name].schema }
 func (r *Registry) Dispatch(from metadata.NodeID, name string, body []byte, reply func([]byte, error)) {
 	h, known := r.handlers[name]
 	if !known {
-		reply(nil, fmt.Errorf("node %d %s %q; it may be running an older version", r.nodeCtx.ID, unsupported, name))
+		reply(nil, fmt.Errorf("node %d does not support RPC %q; it may be running an older version",
+			r.nodeCtx.ID, name))
 		return
 	}
 	h.handle(from, body, reply)
 }
-
-// unsupported is part of the wire format, because an error travels as text.
-const unsupported = "does not support RPC"
-
-// IsUnsupported reports whether a call failed because the receiver's build lacks the method.
-func IsUnsupported(err error) bool { return err != nil && strings.Contains(err.Error(), unsupported) }
 
 // Call implements Transport. Unlike the peer transport, it also serves calls to the local node.
 func (r *Registry) Call(ctx context.Context, to metadata.NodeID, name string, body []byte) ([]byte, error) {
