@@ -2,14 +2,13 @@ package storage
 
 import "errors"
 
-// These parts of the node record let nodes detect and resolve the two histories that result if a
+// These parts of the node record let nodes detect and separate the two histories that result if a
 // rolled-back disk is used before a peer that knows its later state is reachable (ADR 10).
 
 // RunStart describes a run that exchanged Raft messages with a peer.
 type RunStart struct {
 	Run // DurableVersion is the store version at the start of the run
-	// HadQuorum is set if the run was connected to a majority of the metadata voters, so that the
-	// cluster may have served clients with it.
+	// HadQuorum is never set: the previous release gives up its store for a run that has it.
 	HadQuorum bool `json:"HadQuorum,omitempty"`
 }
 
@@ -19,16 +18,20 @@ type Disk struct {
 	Incarnation uint64 `json:"Incarnation"`
 }
 
-// LogComparison is the result of comparing the local logs with a peer's, after the two nodes had
-// seen different histories of a third disk.
-type LogComparison struct {
+// Separation records that this node and a peer have seen different histories of a disk, which can
+// belong to one of them.
+type Separation struct {
 	Peer       Disk `json:"Peer"`
 	RolledBack Disk `json:"RolledBack"`
-	// Conflict describes the differences. It is empty if the logs agree.
+	// Conflict is empty only if an earlier release has compared the logs, and found no difference.
 	Conflict string `json:"Conflict,omitempty"`
 }
 
-// Displacement records that the cluster has continued from a rolled-back disk without this store.
+// LogsAgreed reports whether the two nodes have continued together, without the rolled-back disk.
+func (s Separation) LogsAgreed() bool { return s.Conflict == "" }
+
+// Displacement is the decision of an earlier release to continue from a rolled-back disk without
+// this store.
 type Displacement struct {
 	RolledBack NodeID `json:"RolledBack"`
 	// Losses describes the data that the cluster may lack, in one line per partition.

@@ -114,8 +114,8 @@ type Node struct {
 	// Histories holds the latest runs of this node and of each peer that exchanged Raft messages,
 	// oldest first. The map and its slices are immutable, like the next two fields.
 	Histories map[NodeID][]RunStart `json:"Histories,omitempty"`
-	// Comparisons holds at most one result per peer.
-	Comparisons []LogComparison `json:"Comparisons,omitempty"`
+	// Separations holds at most one element per peer.
+	Separations []Separation `json:"Comparisons,omitempty"`
 	// Displacement is set if the store must be set aside at the next start.
 	Displacement *Displacement `json:"Displacement,omitempty"`
 	// Rewound is true if the disk was restored from a cluster-wide backup and the metadata has not
@@ -132,7 +132,7 @@ type Node struct {
 func (n Node) Restored() Node {
 	n.Peers = nil
 	n.Histories = nil
-	n.Comparisons = nil
+	n.Separations = nil
 	n.Displacement = nil
 	n.Rewound = true
 

@@ -19,6 +19,10 @@ var update = flag.Bool("update", false, "create golden files for new messages an
 
 const goldenMessagesDir = "testdata/messages"
 
+// removedRPCs lists the RPCs whose failure the previous release tolerates. Their golden files reserve
+// the names.
+var removedRPCs = []string{"log-digests", "log-ranges"}
+
 // rpcMessages returns a zero value of every JSON request and response type, keyed by golden file
 // name.
 func rpcMessages(t *testing.T) map[string]reflect.Value {
@@ -94,7 +98,9 @@ func encodeFilled(t *testing.T, v reflect.Value) []byte {
 // RPCs keep their names and only gain fields, so that different versions interoperate.
 func TestGoldenMessages(t *testing.T) {
 	all := rpcMessages(t)
-	goldentest.CheckAllUsed(t, goldenMessagesDir, func(name string) bool { return all[name].IsValid() })
+	goldentest.CheckAllUsed(t, goldenMessagesDir, func(name string) bool {
+		return all[name].IsValid() || slices.Contains(removedRPCs, strings.TrimSuffix(name, "-response"))
+	})
 
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		v := all[name]

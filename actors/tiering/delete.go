@@ -3,6 +3,7 @@ package tiering
 import (
 	"cmp"
 	"context"
+	"errors"
 
 	"github.com/troupe-mq/troupe/actors"
 	"github.com/troupe-mq/troupe/storage/objstore"
@@ -11,6 +12,9 @@ import (
 // deleteBatchSize is the number of objects that are deleted concurrently. It is small enough that
 // all requests of a batch start directly after the verification of the ownership.
 const deleteBatchSize = 32
+
+var errDiverged = errors.New("no object is deleted while the histories of the members have diverged, because the " +
+	"other side may need it: see troupe cluster status")
 
 // BatchDeleter is a bucket that can delete several objects at the cost of about one.
 type BatchDeleter interface {
@@ -34,6 +38,10 @@ func (o *Owner) DeleteBatch(ctx context.Context, keys []string) error {
 
 // deleteUnverified deletes the objects concurrently, regardless of their owner.
 func (o *Owner) deleteUnverified(ctx context.Context, keys []string) error {
+	if o.cluster.HasDiverged() {
+		return errDiverged
+	}
+
 	errs := make([]error, len(keys))
 	actors.RunInBatches(o.cluster, len(keys), deleteBatchSize, func(i int) { errs[i] = o.Bucket.Delete(ctx, keys[i]) })
 	return cmp.Or(errs...)

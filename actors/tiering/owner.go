@@ -56,6 +56,8 @@ type Cluster interface {
 	Disk() (metadata.NodeID, string)
 	// RequireSharedBucket returns an error unless a majority of the nodes use this node's bucket.
 	RequireSharedBucket() error
+	// HasDiverged reports whether members have different histories, and the operator has not chosen one.
+	HasDiverged() bool
 }
 
 // Owner is an objstore.Bucket that writes and deletes only the objects that the cluster provably
@@ -155,10 +157,7 @@ func (o *Owner) Put(ctx context.Context, key string, data []byte) error {
 
 // Delete verifies the ownership before it deletes the object.
 func (o *Owner) Delete(ctx context.Context, key string) error {
-	if err := o.requireOwned(ctx, key); err != nil {
-		return err
-	}
-	return o.Bucket.Delete(ctx, key)
+	return o.DeleteBatch(ctx, []string{key})
 }
 
 func owns(ownerID, key string) bool {

@@ -32,6 +32,8 @@ type fakeNode struct {
 	disk   string
 	down   map[metadata.NodeID]bool
 	stale  *metadata.Image // the image until the next Sync, if set
+
+	hasDiverged bool
 }
 
 func newFakeNode(t *testing.T, b objstore.Bucket, meta *metadata.Machine, status MetaStatus) *fakeNode {
@@ -80,6 +82,8 @@ func (n *fakeNode) Sync() error                { n.stale = nil; return nil }
 func (n *fakeNode) MetaStatus() MetaStatus     { return n.status }
 func (n *fakeNode) RequireSharedBucket() error { return nil }
 
+func (n *fakeNode) HasDiverged() bool { return n.hasDiverged }
+
 func (n *fakeNode) Alive(id metadata.NodeID) bool { return !n.down[id] }
 
 func (n *fakeNode) Disk() (metadata.NodeID, string) { return 1, n.disk }
@@ -123,6 +127,23 @@ func (n *fakeNode) wantNotOwner() {
 	if data, err := n.Get(ctx, sharedKey, 0, -1); string(data) != "original" {
 		n.t.Fatalf("the original's object contains %q (%v)", data, err)
 	}
+}
+
+func TestDeletionWaitsWhileHistoriesHaveDiverged(t *testing.T) {
+	n := newOriginal(t)
+	n.hasDiverged = true
+
+	single, batch := n.Delete(t.Context(), sharedKey), n.DeleteBatch(t.Context(), []string{sharedKey})
+
+	if !errors.Is(single, errDiverged) || !errors.Is(batch, errDiverged) {
+		t.Errorf("got the errors %v and %v, want %v", single, batch, errDiverged)
+	}
+	if _, err := n.Get(t.Context(), sharedKey, 0, -1); err != nil {
+		t.Errorf("the object is gone: %v", err)
+	}
+
+	n.hasDiverged = false
+	n.wantOwner()
 }
 
 func TestCopyCannotChangeObjectsOfOriginal(t *testing.T) {

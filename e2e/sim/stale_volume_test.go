@@ -1,20 +1,17 @@
 package sim
 
 import (
-	"errors"
+	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
-	"go.etcd.io/raft/v3/raftpb"
-
 	"github.com/troupe-mq/troupe/actors/monitoring/clusterhealth"
+	"github.com/troupe-mq/troupe/actors/node"
 	"github.com/troupe-mq/troupe/e2e/sim/clients"
 	"github.com/troupe-mq/troupe/e2e/sim/world"
 	"github.com/troupe-mq/troupe/raft/metadata"
-	"github.com/troupe-mq/troupe/raft/partition"
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/memory"
 	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
@@ -22,17 +19,18 @@ import (
 
 const staleVolumeSeeds = 3 // each node is the witness once
 
-// staleVolume is a cluster in which the node stale runs on an old copy of its disk. The node
-// lagging has missed its later state, and all other nodes, which have not, are down.
+// staleVolume is a cluster in which the node stale has an old copy of its disk. The node lagging has
+// missed its later state, which the node witness has seen.
 type staleVolume struct {
 	*simulation
 	t                       *testing.T
 	witness, stale, lagging *world.Machine
-	oldImage                *metadata.Image // the witness's last image
+	others                  []*world.Machine // the fourth and fifth node
 }
 
-// runStaleVolume creates a staleVolume under load, and continues with script.
-func runStaleVolume(t *testing.T, seed uint64, nodes int, script func(*staleVolume)) {
+// runStaleVolume creates a staleVolume under load, stops all nodes, and continues with script. The
+// first missing of the other nodes also miss the later state.
+func runStaleVolume(t *testing.T, seed uint64, nodes, missing int, script func(*staleVolume)) {
 	t.Helper()
 	r := run(world.Options{Seed: seed, Scenario: "basic", Nodes: nodes}, func(w *simulation) []Fault {
 		w.startCluster()
@@ -42,20 +40,17 @@ func runStaleVolume(t *testing.T, seed uint64, nodes int, script func(*staleVolu
 		}
 
 		// The seed also selects the roles, so that the witness is the leader of other partitions.
-		role := func(i int) *world.Machine { return w.Members()[(int(seed)+i)%nodes] }
-		v := &staleVolume{simulation: w, t: t, witness: role(0), stale: role(1), lagging: role(2)}
+		first := int(seed) % nodes
+		roles := slices.Concat(w.Members()[first:], w.Members()[:first])
+		v := &staleVolume{simulation: w, t: t, witness: roles[0], stale: roles[1], lagging: roles[2], others: roles[3:]}
 		v.wait(8 * time.Second)
-		v.kill(v.lagging)
+		v.kill(roles[2 : 3+missing]...)
 		backup := v.stale.Disk.Store.Backup()
 		v.wait(6 * time.Second)
 
-		v.oldImage = v.witness.Process.Node.Image()
 		v.kill(w.RunningMachines()...)
 		v.stale.Disk.Store.RestoreBackup(backup)
 		w.ResetHistory()
-		w.Start(v.stale)
-		w.Start(v.lagging)
-		v.wait(time.Duration(4+4*(seed%3)) * time.Second) // The new history is shorter or longer.
 
 		script(v)
 		return nil
@@ -65,6 +60,19 @@ func runStaleVolume(t *testing.T, seed uint64, nodes int, script func(*staleVolu
 	}
 	if t.Failed() {
 		t.Fatalf("failed with seed %d", seed)
+	}
+}
+
+// useOldCopy runs the stale and the lagging node for longer or shorter than the lost history.
+func (v *staleVolume) useOldCopy() {
+	v.Diverged = true
+	v.start(v.stale, v.lagging)
+	v.wait(time.Duration(4+4*(v.Options.Seed%3)) * time.Second)
+}
+
+func (v *staleVolume) start(machines ...*world.Machine) {
+	for _, m := range machines {
+		v.Start(m)
 	}
 }
 
@@ -89,59 +97,125 @@ func (v *staleVolume) checkOneHistory() {
 	clusterhealth.ForEachPartition(v.Image(), func(p *metadata.Partition) { v.checkReplicasIdentical(v.t, p) })
 }
 
-// checkLossesReported verifies that the witness has set its old store aside, and has reported the
-// results of firstLostOffsets.
-func (v *staleVolume) checkLossesReported(lost map[string]int64) {
-	causes := v.witness.QuarantineCauses
-	if len(lost) == 0 || len(causes) != 1 || !errors.Is(causes[0], storage.ErrDisplaced) {
-		v.t.Errorf("got lost offsets %v and quarantines %q, want losses in one displaced store", lost, causes)
-		return
+// operate calls f in a task of a node, and waits for its result.
+func (v *staleVolume) operate(m *world.Machine, f func(*node.Node) error) {
+	p, isDone := m.Process, false
+	v.RunInProcess(p, func() {
+		(world.Runtime{Process: p}).Go(func() {
+			if err := f(p.Node); err != nil {
+				v.t.Errorf("n%d: %v", m.ID, err)
+			}
+			isDone = true
+		})
+	})
+	for !isDone && !v.Stopped {
+		v.wait(time.Second)
 	}
+}
 
-	for name, offset := range lost {
-		_, report, _ := strings.Cut(causes[0].Error(), "\n"+name+": ")
-		var first, last int64
-		_, err := fmt.Sscanf(report, "offsets %d to %d", &first, &last)
-		if err != nil || offset < first || offset > last {
-			v.t.Errorf("the report lacks offset %d of %s:\n%v", offset, name, causes[0])
+// expectDiverged returns an error unless the status of a node reports a diverged history as wanted.
+func expectDiverged(want bool) func(*node.Node) error {
+	return func(n *node.Node) error {
+		problems := n.Health(background).Problems
+		isDiverged := func(p clusterhealth.Problem) bool { return p.Kind == clusterhealth.HistoryDiverged }
+		if got := slices.ContainsFunc(problems, isDiverged); got != want {
+			return fmt.Errorf("got diverged=%t, want %t: %+v", got, want, problems)
+		}
+		return nil
+	}
+}
+
+// checkSeparated verifies that every node reports the divergence, and that none has given up data.
+func (v *staleVolume) checkSeparated() {
+	for _, m := range v.RunningMachines() {
+		v.operate(m, expectDiverged(true))
+
+		id, _ := m.Disk.Store.Node()
+		if suspect := m.Disk.Store.SuspectReplicas(); id.RetiredIncarnation != 0 || len(suspect) > 0 {
+			v.t.Errorf("n%d has retired disk %d and replicas %v, want none", m.ID, id.RetiredIncarnation, suspect)
 		}
 	}
 }
 
-// firstLostOffsets returns, by partition, the witness's first offset that the lagging node lacks.
-func (v *staleVolume) firstLostOffsets() map[string]int64 {
-	oldStore, newStore := v.witness.Disk.Store, v.lagging.Disk.Store
-	newStates := make(map[storage.RaftGroupID]storage.State) // The new history can lack a partition.
-	for _, s := range newStore.Backup().States() {
-		newStates[s.RaftGroup] = s
+// watchLogs returns a function that verifies that a node's committed entries have not changed since.
+func (v *staleVolume) watchLogs(m *world.Machine) (check func()) {
+	type position struct {
+		replica storage.ReplicaID
+		index   uint64
 	}
 
-	lost := make(map[string]int64)
-	for _, old := range oldStore.Backup().States() {
-		p, current := v.oldImage.RaftGroup(old.RaftGroup), newStates[old.RaftGroup]
-		if p == nil || old.RaftGroup == metadata.MetaRaftGroup {
-			continue
+	store := m.Disk.Store
+	checksums := make(map[position]uint32)
+	for _, s := range store.Backup().States() {
+		for i := s.Start.Index + 1; i <= s.Commit; i++ {
+			e, _ := store.EntryInfo(memory.Durable, s.Replica, i)
+			checksums[position{s.Replica, i}] = e.CRC
 		}
+	}
 
-		differs := false
-		for i := max(old.Start.Index, current.Start.Index) + 1; i <= old.Last.Index; i++ {
-			before, _ := oldStore.EntryInfo(memory.Durable, old.Replica, i)
-			now, _ := newStore.EntryInfo(memory.Live, current.Replica, i)
-			differs = differs || before.Term != now.Term || before.CRC != now.CRC
-
-			h, _, _ := partition.ParseHeader(before.Data)
-			if differs && raftpb.EntryType(before.Type) == raftpb.EntryNormal && h.Kind == partition.KindRecords {
-				lost[clusterhealth.PartitionName(p)] = h.BaseOffset
-				break
+	return func() {
+		for at, want := range checksums {
+			s, exists := store.State(memory.Durable, at.replica)
+			isTrimmed := exists && at.index <= s.Start.Index
+			if e, _ := store.EntryInfo(memory.Durable, at.replica, at.index); !isTrimmed && e.CRC != want {
+				v.t.Errorf("n%d has lost entry %d of replica %d", m.ID, at.index, at.replica)
+				return
 			}
 		}
 	}
-	return lost
 }
 
-// A rolled-back node and a lagging node serve clients before the third node returns with records
-// that they lack.
-func TestStaleVolumeDisplacesReturningNode(t *testing.T) {
+// recoverWithout runs a forced recovery, if any Raft group needs it.
+func recoverWithout(n *node.Node, lost []metadata.NodeID) error {
+	plan, err := n.PlanRecovery(background, lost)
+	if err == nil && len(plan.Steps)+len(plan.Recreations) > 0 {
+		_, err = n.Recover(background, lost, plan.ID)
+	}
+	return err
+}
+
+// keepOneSide follows the steps of the status. The seed selects the side.
+func (v *staleVolume) keepOneSide(kept, discarded []*world.Machine) {
+	if v.Options.Seed%2 == 1 {
+		kept, discarded = discarded, kept
+	}
+	v.kill(discarded...)
+	v.ResetHistory()
+	v.Diverged = false
+	v.wait(10 * time.Second)
+
+	var lost []metadata.NodeID
+	for _, m := range discarded {
+		lost = append(lost, m.ID)
+	}
+	v.operate(kept[0], func(n *node.Node) (err error) {
+		if len(kept) > len(discarded) {
+			for _, id := range lost {
+				err = cmp.Or(err, n.Replace(background, node.ReplaceRequest{Node: id, AcceptDataLoss: true}))
+			}
+			lost = nil
+		}
+
+		// The recovered metadata can delete a topic of the plan, and the command then asks for a repetition.
+		if err == nil && recoverWithout(n, lost) != nil {
+			err = recoverWithout(n, lost)
+		}
+		return err
+	})
+
+	for _, m := range discarded {
+		v.ReplaceDisk(m, "set aside")
+		v.Start(m)
+	}
+	v.checkOneHistory()
+	for _, m := range v.RunningMachines() {
+		v.operate(m, expectDiverged(false))
+	}
+}
+
+// A rolled-back node and a lagging node run before the other nodes return with records that they lack.
+// Among five voters, they have no metadata quorum, but elect leaders in the partitions that they share.
+func TestStaleVolumeSeparatesHistories(t *testing.T) {
 	longtest.Require(t)
 
 	for _, c := range []struct {
@@ -158,19 +232,14 @@ func TestStaleVolumeDisplacesReturningNode(t *testing.T) {
 			v.Start(v.witness)
 		}},
 		{"the rolled-back node is down", func(v *staleVolume) {
-			// The witness publishes its own metadata, whose IDs the other history reuses.
 			v.kill(v.stale)
-			v.ResetHistory()
 			v.Start(v.witness)
 			v.wait(15 * time.Second)
-			v.ResetHistory()
 			v.Start(v.stale)
 		}},
 		{"all nodes start together", func(v *staleVolume) {
 			v.kill(v.stale, v.lagging)
-			for _, m := range v.Members() {
-				v.Start(m)
-			}
+			v.start(v.Members()...)
 		}},
 		{"the returning node is killed repeatedly", func(v *staleVolume) {
 			for uptime := time.Millisecond; uptime < 4*time.Second; uptime *= 2 {
@@ -181,73 +250,85 @@ func TestStaleVolumeDisplacesReturningNode(t *testing.T) {
 			v.Start(v.witness)
 		}},
 	} {
-		t.Run(c.name, func(t *testing.T) {
-			for seed := range uint64(staleVolumeSeeds) {
-				runStaleVolume(t, seed, 3, func(v *staleVolume) {
-					lost := v.firstLostOffsets()
-					c.returns(v)
-					v.checkOneHistory()
-					v.checkLossesReported(lost)
-				})
-			}
-		})
+		for _, voters := range []int{3, 5} {
+			t.Run(fmt.Sprintf("%s/%d voters", c.name, voters), func(t *testing.T) {
+				for seed := range uint64(staleVolumeSeeds) {
+					runStaleVolume(t, seed, voters, 0, func(v *staleVolume) {
+						v.useOldCopy()
+						checkOriginal, checkCopy := v.watchLogs(v.witness), v.watchLogs(v.lagging)
+
+						c.returns(v)
+						v.start(v.others...)
+						v.wait(20 * time.Second)
+
+						v.checkSeparated()
+						checkOriginal()
+						checkCopy()
+						v.keepOneSide(append(v.others, v.witness), []*world.Machine{v.stale, v.lagging})
+					})
+				}
+			})
+		}
 	}
 }
 
-// Two of five nodes run without a metadata quorum, and elect leaders in the partitions that they
-// share. The majority keeps its history, and the lagging node joins it only if their logs agree.
-func TestStaleVolumeInMinorityIsRetired(t *testing.T) {
+// Three of five voters continue from the old copy, so both histories have had a metadata quorum.
+func TestStaleVolumeInMajorityOfFiveVoters(t *testing.T) {
 	longtest.Require(t)
 
-	separated := 0
 	for seed := range uint64(staleVolumeSeeds) {
-		runStaleVolume(t, seed, 5, func(v *staleVolume) {
-			for _, m := range v.Members() {
-				v.Start(m)
-			}
+		runStaleVolume(t, seed, 5, 1, func(v *staleVolume) {
+			witnesses := []*world.Machine{v.witness, v.others[1]}
+			v.Start(v.others[0])
+			v.useOldCopy()
+			checkOriginal, checkCopy := v.watchLogs(v.witness), v.watchLogs(v.lagging)
+
+			v.start(witnesses...)
 			v.wait(20 * time.Second)
 
-			staleDisk := v.oldImage.Nodes[v.stale.ID].Incarnation
-			if id, _ := v.stale.Disk.Store.Node(); id.RetiredIncarnation != staleDisk {
-				t.Errorf("the rolled-back node has retired disk %d, want %d", id.RetiredIncarnation, staleDisk)
-			}
-			for _, m := range v.Members() {
-				if len(m.QuarantineCauses)+len(m.Disk.Store.SuspectReplicas()) > 0 && m != v.stale {
-					t.Errorf("n%d has given up data: %v %v", m.ID, m.QuarantineCauses, m.Disk.Store.SuspectReplicas())
-				}
-			}
-
-			id, _ := v.lagging.Disk.Store.Node()
-			if !slices.ContainsFunc(id.Comparisons, func(c storage.LogComparison) bool { return c.Conflict != "" }) {
-				v.checkOneHistory()
-				return
-			}
-
-			separated++
-			v.checkSeparated(id.Comparisons)
+			v.checkSeparated()
+			checkOriginal()
+			checkCopy()
+			v.keepOneSide(witnesses, []*world.Machine{v.stale, v.lagging, v.others[0]})
 		})
-	}
-	if separated == 0 {
-		t.Error("no seed has caused a conflict")
 	}
 }
 
-// checkSeparated verifies that the conflicting logs of the lagging node do not change, even after
-// it restarts.
-func (v *staleVolume) checkSeparated(comparisons []storage.LogComparison) {
-	v.kill(v.lagging)
-	before := v.lagging.Disk.Store.Backup().States()
-	v.Start(v.lagging)
-	v.wait(10 * time.Second)
+// The fourth of five voters has missed both histories, and returns while the rolled-back node is down.
+// If it exchanged messages with both sides, one could overwrite the other.
+func TestStaleVolumeIsNotBridgedByAbsentNode(t *testing.T) {
+	longtest.Require(t)
 
-	for _, s := range before {
-		p := v.oldImage.RaftGroup(s.RaftGroup)
-		isConflict := func(c storage.LogComparison) bool {
-			return p != nil && strings.Contains(c.Conflict, clusterhealth.PartitionName(p)+":")
-		}
-		now, _ := v.lagging.Disk.Store.State(memory.Live, s.Replica)
-		if slices.ContainsFunc(comparisons, isConflict) && now.Last != s.Last {
-			v.t.Errorf("the log of replica %d has changed from %v to %v", s.Replica, s.Last, now.Last)
-		}
+	for seed := range uint64(staleVolumeSeeds) {
+		runStaleVolume(t, seed, 5, 1, func(v *staleVolume) {
+			absent := v.others[0]
+			v.useOldCopy()
+			v.kill(v.stale)
+			checkOriginal, checkCopy := v.watchLogs(v.witness), v.watchLogs(v.lagging)
+
+			v.start(v.witness, absent, v.others[1])
+			v.wait(20 * time.Second)
+
+			v.checkSeparated()
+			checkOriginal()
+			checkCopy()
+		})
+	}
+}
+
+// The rolled-back node runs alone until the witness rejects it. It then meets the lagging node.
+func TestStaleVolumeDetectedInTimeIsRebuilt(t *testing.T) {
+	longtest.Require(t)
+
+	for seed := range uint64(staleVolumeSeeds) {
+		runStaleVolume(t, seed, 3, 0, func(v *staleVolume) {
+			for _, m := range []*world.Machine{v.stale, v.witness, v.lagging} {
+				v.Start(m)
+				v.wait(5 * time.Second)
+			}
+
+			v.checkOneHistory()
+			v.operate(v.witness, expectDiverged(false))
+		})
 	}
 }

@@ -31,6 +31,8 @@ type Snapshot struct {
 	CoordinatedProducers map[int64]bool
 	// ForeignPeers lists the configured or registered nodes that run as members of another cluster.
 	ForeignPeers []metadata.NodeID
+	// SeparatedPeers lists the members that have another history than this node.
+	SeparatedPeers []metadata.NodeID
 	// Mismatches lists the configured or registered nodes that run an incompatible build.
 	Mismatches map[metadata.NodeID]Mismatch
 
@@ -150,6 +152,7 @@ type Problem struct {
 
 	code      diagnosis.Code // replaces the code of the kind
 	suspected bool           // see suspectStarvedNodes
+	separated bool           // the node is in Snapshot.SeparatedPeers, which affects all its replicas
 }
 
 // Assess evaluates the snapshot and returns the cluster health, with problems in the order of
@@ -320,6 +323,10 @@ func (snap Snapshot) assessNode(n *metadata.Node, c *Cluster) Node {
 	}
 	switch {
 	case slices.Contains(snap.ForeignPeers, n.ID): // reported as SplitCluster
+	case slices.Contains(snap.SeparatedPeers, n.ID):
+		c.Problems = append(c.Problems, Problem{
+			Kind: HistoryDiverged, Node: n.ID, Reason: "has another history than this node", separated: true,
+		})
 	case out.Incompatible: // reported by assessVersions
 	case snap.emptyDisks[n.ID]:
 		problem(NodeDown, "running with an empty data directory, so its replicas are unavailable")

@@ -97,7 +97,7 @@ func (p Problem) isStalledElection() bool {
 // isFault reports whether p can explain the symptoms of its node or, if p names a partition, of
 // that replica.
 func (p Problem) isFault() bool {
-	if p.Node < 0 || p.isStalledElection() || p.Kind.info().sparesReplicas {
+	if p.Node < 0 || p.isStalledElection() || (p.Kind.info().sparesReplicas && !p.separated) {
 		return false
 	}
 	return !p.Harmless() || p.Kind.isSymptom()

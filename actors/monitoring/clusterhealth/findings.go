@@ -17,8 +17,9 @@ import (
 // diagnose applies the shared diagnosis rules to an assessment, and appends a finding for each kind
 // of problem that only node reports reveal.
 func (snap Snapshot) diagnose(c *Cluster) []diagnosis.Finding {
+	// The shared rules assume that connected nodes replicate to each other.
 	all := []diagnosis.Finding{}
-	if !c.Healthy {
+	if !c.Healthy && len(snap.SeparatedPeers) == 0 {
 		all = append(all, snap.evidence(c).Diagnose()...)
 	}
 

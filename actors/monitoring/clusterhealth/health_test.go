@@ -297,6 +297,15 @@ func TestAssessReportsPeerOfAnotherCluster(t *testing.T) {
 	}
 }
 
+func TestSeparatedPeerIsNotReportedAsUnresponsive(t *testing.T) {
+	s := newTestCluster(t)
+	s.fallBehind()
+	delete(s.Reports, 2)
+	s.SeparatedPeers = []metadata.NodeID{2}
+
+	s.checkSingleCause(t, HistoryDiverged)
+}
+
 func TestMemberWithWrongVolumeIsOneCause(t *testing.T) {
 	s := newTestCluster(t)
 	s.kill(3)

@@ -118,9 +118,9 @@ var kinds = []kindInfo{
 	{
 		kind: HistoryDiverged, severity: Critical, label: "with a diverged history",
 		reported: true, sparesReplicas: true,
-		cause: "a rolled-back disk was used, so a node has records that the cluster may lack",
-		remedy: "follow the runbook history-diverged, and delete no data directory or displaced store until you " +
-			"have exported the reported offsets with troupe salvage",
+		cause: "a rolled-back disk was used, so some acknowledged records exist on only one side",
+		remedy: "follow the reported steps, and delete no data directory or displaced store until you have " +
+			"exported its records with troupe salvage; see the runbook history-diverged",
 	},
 	{kind: Leaderless, severity: Critical, label: "leaderless", transient: true},
 	{

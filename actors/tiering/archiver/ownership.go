@@ -27,6 +27,8 @@ func (c ownerCluster) RequireSharedBucket() error {
 	return c.services.requireSharedBucket(metadata.MetaRaftGroup)
 }
 
+func (c ownerCluster) HasDiverged() bool { return len(c.Separations()) > 0 }
+
 func (c ownerCluster) MetaStatus() tiering.MetaStatus {
 	ref := c.MetaReplica()
 	if ref == nil {

@@ -171,7 +171,7 @@ func (v Violation) String() string {
 
 // ReportViolation records a violation and stops the simulation.
 func (w *World) ReportViolation(i Invariant, format string, a ...any) {
-	isDisabled := w.RestoredFromBackup && slices.Contains(historyInvariants, i)
+	isDisabled := w.RestoredFromBackup && slices.Contains(historyInvariants, i) || w.Diverged && i == UniqueIDs
 	if w.Stopped || isDisabled {
 		return
 	}

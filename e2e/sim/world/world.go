@@ -98,6 +98,7 @@ type World struct {
 	damaged            []damagedEntry
 	Healed             bool
 	RestoredFromBackup bool // an operator restored every disk from backup
+	Diverged           bool // two histories run, and allocate the same IDs
 
 	// MirrorSource connects a process to the source of all mirrors. Set it before creating a
 	// mirror.

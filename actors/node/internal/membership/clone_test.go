@@ -101,7 +101,7 @@ func TestCloneThatStartsWithMemberIsRejectedInAnyOrder(t *testing.T) {
 	expect := func(step string, req runCheckRequest, want runCheckResponse) {
 		t.Helper()
 		got, err := m.checkPeerRun(3, req)
-		want.RunID, want.Responder = req.Report.ID, got.Responder
+		want.RunID, want.Responder, want.Known = req.Report.ID, got.Responder, got.Known
 		if err != nil || got != want {
 			t.Errorf("%s: got %+v, %v; want %+v", step, got, err, want)
 		}

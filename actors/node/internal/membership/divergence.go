@@ -3,206 +3,130 @@ package membership
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
-	"github.com/troupe-mq/troupe/actors/component/nodectx"
 	"github.com/troupe-mq/troupe/actors/monitoring/clusterhealth"
-	"github.com/troupe-mq/troupe/raft"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
 )
 
 // A rolled-back disk that was used can have elected leaders and acknowledged writes together with
 // nodes that missed its later state. Raft cannot merge the two histories: it would truncate
-// acknowledged entries, or take different entries with the same index and term for equal. Nodes of
-// different histories therefore exchange no Raft messages until a rule applies (ADR 10):
-//
-//   - If the disk had a metadata quorum and the returning node has none, clients may depend on the
-//     new history. The returning node sets its whole store aside and is rebuilt.
-//   - Otherwise, the rolled-back disk is retired. Two nodes that have seen different histories of
-//     it compare their logs, and remain separated if those conflict.
+// acknowledged entries, or take different entries with the same index and term for equal. Only the
+// operator knows which history matters, so nodes that have seen different ones exchange nothing and
+// discard nothing until the disks of one side are declared lost (ADR 10).
 
-var (
-	errDisplaced = errors.New("the cluster has continued from a rolled-back data directory without this node")
-	errSeparated = errors.New("the logs of the two nodes may have diverged, because a third node was rolled back")
-)
+var errSeparated = errors.New("the nodes have seen different histories of a data directory")
 
-// checkHistory returns an error if a peer's earlier runs show a rollback that its current run may
-// hide. It returns errDisplaced, and starts the displacement, if the peer's history prevails.
-func (m *Manager) checkHistory(peer metadata.NodeID, report runReport, history []storage.RunStart) error {
-	id := m.nodeCtx.Identity()
-	if m.displaced.Load() {
-		return errDisplaced
+// checkHistories returns errSeparated if a peer has seen another history than this node. remote holds
+// the peer's records.
+func (m *Manager) checkHistories(peer storage.Disk, remote runRecords) error {
+	separations := m.nodeCtx.Identity().Separations
+	if slices.ContainsFunc(separations, func(s storage.Separation) bool { return s.Peer == peer && !s.LogsAgreed() }) {
+		return errSeparated
 	}
 
-	// Once the logs were found to agree, the cluster has continued without the disk.
-	disk := storage.Disk{Node: peer, Incarnation: report.Incarnation}
-	isAbandoned := func(c storage.LogComparison) bool { return c.RolledBack == disk && c.Conflict == "" }
-	if slices.ContainsFunc(id.Comparisons, isAbandoned) {
-		return errors.New("the peers have seen different histories of the data directory")
+	// If an earlier release found the logs to agree, the cluster has continued without that disk.
+	local := m.knownRuns()
+	for _, s := range separations {
+		switch {
+		case !s.LogsAgreed():
+		case s.RolledBack == peer:
+			return m.separate(peer, peer)
+		case s.RolledBack.Incarnation == local[s.RolledBack.Node].Latest.Incarnation:
+			delete(local, s.RolledBack.Node)
+		}
 	}
 
-	forked := m.knownRuns()[peer].forkedRuns(history)
-	hadQuorum := slices.ContainsFunc(forked, func(run storage.RunStart) bool { return run.HadQuorum })
-	switch {
-	case hadQuorum && id.BootstrapMembers != nil && !m.hasQuorumWith(m.nodeCtx.ID):
-		m.startDisplacement(peer)
-		return errDisplaced
-	case len(forked) > 0 && forked[0].ID != report.ID:
-		return fmt.Errorf("run number %d of the data directory did not continue its observed state", forked[0].Number)
+	if rolledBack, isForked := findFork(local, remote); isForked {
+		return m.separate(peer, rolledBack)
 	}
 	return nil
 }
 
-// startDisplacement isolates this node, determines its losses in the background, and then restarts
-// it. If it crashes earlier, the next check of the rolled-back peer repeats the decision.
-func (m *Manager) startDisplacement(rolledBack metadata.NodeID) {
-	if m.displaced.Swap(true) {
-		return
-	}
-	m.nodeCtx.Log.Error("the cluster has continued from a peer's rolled-back data directory; comparing the logs",
-		"peer", rolledBack)
+// separate stops the exchange with a peer permanently, and returns errSeparated. The decision is
+// persisted, because its evidence ends when the rolled-back disk is replaced or restarts too often.
+func (m *Manager) separate(peer, rolledBack storage.Disk) error {
+	m.identified.Set(peer.Node, false)
+	m.verified.Set(peer.Node, false)
+	m.nodeCtx.Log.Error("peer has seen another history of a rolled-back data directory; not exchanging messages "+
+		"with it: see troupe cluster status", "peer", peer.Node, "rolled_back", rolledBack.Node, "event", "log.diverged")
 
-	m.nodeCtx.StartTask(func() {
-		for peer := range m.peerRuns.snapshot() {
-			m.verified.Set(peer, false)
-		}
-
-		losses, err := m.findLosses(rolledBack)
-		if m.nodeCtx.Stopped() {
-			return // The interrupted comparison has overstated the losses.
-		}
-		if err == nil {
-			d := &storage.Displacement{RolledBack: rolledBack, Losses: limitLines(losses, maxStoredLosses)}
-			err = m.updateRecord(func(id *storage.Node) { id.Displacement = d })
-		}
-		if err == nil {
-			err = fmt.Errorf("%w: %w", errDisplaced, raft.ErrDiverged)
-		}
-		m.nodeCtx.FatalUnlessStopping(err)
+	err := m.updateRecord(func(id *storage.Node) {
+		isSameNode := func(s storage.Separation) bool { return s.Peer.Node == peer.Node }
+		others := slices.DeleteFunc(slices.Clone(id.Separations), isSameNode)
+		id.Separations = append(others, storage.Separation{Peer: peer, RolledBack: rolledBack, Conflict: "not compared"})
 	})
-}
-
-const (
-	maxStoredLosses = 10000 // lines in the node record
-	maxShownLosses  = 10    // lines in a status message
-)
-
-// limitLines returns the first lines, and the number of omitted lines if there are more than limit.
-func limitLines(lines []string, limit int) []string {
-	if len(lines) <= limit {
-		return lines
-	}
-	return append(lines[:limit:limit], fmt.Sprintf("%d more partitions", len(lines)-limit))
-}
-
-// DisplaceStore replaces the closed store of a node record with a Displacement by calling replace,
-// which returns the old store's new path.
-func DisplaceStore(
-	nodeCtx *nodectx.Node, id storage.Node, replace func(cause error, initial storage.Node) (string, error),
-) error {
-	// The record of the rolled-back peer would reject it again.
-	initial := retiredNodeRecord(id, newIncarnation())
-	initial.Peers = nil
-
-	// The first line appears in the status, and the others are the complete list.
-	d := id.Displacement
-	cause := fmt.Errorf("%w, but lacks none of its records", errDisplaced)
-	if len(d.Losses) > 0 {
-		cause = fmt.Errorf("%w after the data directory of node %d was rolled back: %s\n\n%s", storage.ErrDisplaced,
-			d.RolledBack, strings.Join(limitLines(d.Losses, maxShownLosses), "; "), strings.Join(d.Losses, "\n"))
-	}
-
-	path, err := replace(cause, initial)
 	if err != nil {
-		return fmt.Errorf("set the displaced store aside: %w", err)
+		m.nodeCtx.FatalUnlessStopping(err)
 	}
-	nodeCtx.Log.Error("set the displaced store aside; rejoining the cluster with an empty disk",
-		"moved_to", path, "error", firstLine(cause.Error()), "event", "store.displaced")
-	return nil
+	return errSeparated
 }
 
-func firstLine(s string) string {
-	line, _, _ := strings.Cut(s, "\n")
-	return line
-}
-
-// isSeparatedFrom reports whether the logs of a peer conflict with the local logs, or must be
-// compared first. It starts that comparison. remote holds the peer's records.
-func (m *Manager) isSeparatedFrom(peer storage.Disk, remote runRecords) bool {
-	id := m.nodeCtx.Identity()
-	rolledBack, isForked := findFork(m.knownRuns(), remote)
-
-	for _, c := range id.Comparisons {
-		if c.Peer == peer && (c.Conflict != "" || c.RolledBack == rolledBack) {
-			return c.Conflict != ""
-		}
-	}
-	if !isForked || id.BootstrapMembers == nil {
-		return false
-	}
-
-	if m.comparing.AddIfAbsent(peer.Node) {
-		m.nodeCtx.StartTask(func() {
-			defer m.comparing.Set(peer.Node, false)
-			m.recordComparison(peer, rolledBack)
+// Divergences describes this node's separations and displaced stores.
+func (m *Manager) Divergences() (all []clusterhealth.Condition) {
+	if separations := m.nodeCtx.Separations(); len(separations) > 0 {
+		all = append(all, clusterhealth.Condition{
+			Kind: clusterhealth.HistoryDiverged, Detail: m.describeSides(separations),
 		})
 	}
-	return true
-}
 
-// recordComparison compares the logs with a peer's and persists the result. After an error, the
-// next verification of the peer repeats it.
-func (m *Manager) recordComparison(peer, rolledBack storage.Disk) {
-	conflicts, err := m.findConflicts(peer.Node, rolledBack.Node)
-	if err != nil {
-		m.nodeCtx.Log.Warn("failed to compare the logs with a peer; will retry", "peer", peer.Node, "error", err)
-		return
-	}
-
-	result := storage.LogComparison{
-		Peer: peer, RolledBack: rolledBack, Conflict: strings.Join(limitLines(conflicts, maxShownLosses), "; "),
-	}
-	err = m.updateRecord(func(id *storage.Node) {
-		isOutdated := func(c storage.LogComparison) bool { return c.Peer.Node == peer.Node }
-		id.Comparisons = append(slices.DeleteFunc(slices.Clone(id.Comparisons), isOutdated), result)
-	})
-	if err != nil {
-		m.nodeCtx.FatalUnlessStopping(err)
-		return
-	}
-
-	for _, conflict := range conflicts {
-		m.nodeCtx.Log.Error("log conflicts with a peer's log after a rollback; not exchanging messages with it",
-			"peer", peer.Node, "rolled_back", rolledBack.Node, "error", conflict, "event", "log.diverged")
-	}
-}
-
-// Divergences describes the displaced stores, and the members whose logs conflict with this node's.
-func (m *Manager) Divergences() (all []clusterhealth.Condition) {
 	for _, store := range storage.QuarantinedStores(m.Disk) {
 		if store.Displaced {
+			summary, _, _ := strings.Cut(store.Cause, "\n")
 			all = append(all, clusterhealth.Condition{
 				Kind: clusterhealth.HistoryDiverged,
 				MS:   m.nodeCtx.Now().Sub(store.At).Milliseconds(),
 				Detail: fmt.Sprintf("%s; export them with troupe salvage --dir %s, and then delete that directory",
-					firstLine(store.Cause), store.Dir),
-			})
-		}
-	}
-
-	image := m.nodeCtx.Image()
-	for _, c := range m.nodeCtx.Identity().Comparisons {
-		isMember := !image.IsReplicaLost(metadata.Replica{Node: c.Peer.Node, Incarnation: c.Peer.Incarnation})
-		if c.Conflict != "" && isMember {
-			all = append(all, clusterhealth.Condition{
-				Kind: clusterhealth.HistoryDiverged,
-				Detail: fmt.Sprintf("the logs of node %d differ since the data directory of node %d was rolled back: "+
-					"%s; start node %[2]d if it is down, or else stop the nodes of one history, keep their "+
-					"directories and run troupe cluster recover", c.Peer.Node, c.RolledBack.Node, c.Conflict),
+					summary, store.Dir),
 			})
 		}
 	}
 	return all
+}
+
+// describeSides lists the nodes of both histories, and the steps that keep either one.
+func (m *Manager) describeSides(separations []storage.Separation) string {
+	image := m.nodeCtx.Image()
+	var own, other, unknown []metadata.NodeID
+	for _, n := range slices.Sorted(maps.Keys(image.Nodes)) {
+		switch {
+		case slices.ContainsFunc(separations, func(s storage.Separation) bool { return s.Peer.Node == n }):
+			other = append(other, n)
+		case n == m.nodeCtx.ID || m.verified.Has(n):
+			own = append(own, n)
+		case !image.IsRetired(n, image.Nodes[n].Incarnation):
+			unknown = append(unknown, n)
+		}
+	}
+
+	text := fmt.Sprintf("node %d was started on an old copy of its data directory, so nodes %v and nodes %v have "+
+		"different histories. Its side lacks the writes between the copy and that start, and the other side lacks "+
+		"all later writes. ", separations[0].RolledBack.Node, own, other)
+	if len(unknown) > 0 {
+		text += fmt.Sprintf("The side of nodes %v is unknown: start them first, or else discard them too. ", unknown)
+	}
+	return text + describeKeeping(image, own, other) + ". " + describeKeeping(image, other, own)
+}
+
+// describeKeeping returns the steps that continue the cluster with one side.
+func describeKeeping(image *metadata.Image, kept, discarded []metadata.NodeID) string {
+	var ids, replacements []string
+	for _, n := range discarded {
+		ids = append(ids, fmt.Sprint(n))
+		replacements = append(replacements, fmt.Sprintf("`troupe cluster replace %d`", n))
+	}
+
+	voters := image.Meta.CurrentVoters()
+	isMissing := func(r metadata.Replica) bool { return !slices.Contains(kept, r.Node) }
+	keptVoters := slices.DeleteFunc(slices.Clone(voters), isMissing)
+
+	quorum, commands := "without", "`troupe cluster recover --lost "+strings.Join(ids, ",")+"`"
+	if len(keptVoters) > len(voters)/2 {
+		quorum, commands = "with", strings.Join(replacements, " and ")
+	}
+	return fmt.Sprintf("To keep nodes %v (%s a metadata quorum): stop nodes %v, move their data directories aside, "+
+		"run %s, and start them with empty ones", kept, quorum, discarded, commands)
 }

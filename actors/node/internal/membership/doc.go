@@ -1,8 +1,7 @@
 // Package membership manages this node's cluster membership: bootstrap (bootstrap.go, callers.go,
 // formation.go), joining (join.go, admission.go, register.go), verification of peers and their
-// disks (verify.go, rollback.go, clone.go, unverified.go), recovery from a rollback that was
-// detected late (history.go, divergence.go, compare.go), and disk retirement (quarantine.go,
-// expendable.go).
+// disks (verify.go, rollback.go, clone.go, unverified.go), separation after a rollback that was
+// detected late (history.go, divergence.go), and disk retirement (quarantine.go, expendable.go).
 //
 // # Terms
 //
@@ -16,8 +15,8 @@
 // # Invariants
 //
 //   - Raft messages are exchanged only with verified peers.
-//   - A disk that is older than the peers' record of it is retired before any of its data is used.
-//   - Nodes that have seen different histories of a disk are not verified unless their logs agree.
+//   - A disk that is older than the peers' record of it is retired, unless a peer has used it.
+//   - Nodes that have seen different histories of a disk exchange nothing and discard nothing.
 //   - A disk that belonged to a cluster never bootstraps another.
 //
 // Start reading at Manager.Start in join.go, then Register in register.go.

@@ -12,6 +12,9 @@ import (
 // latest run alone does not reveal that afterwards, because it can restart with a higher number and
 // version. Each node therefore records the runs in which it exchanged Raft messages, and its peers
 // persist and relay that history before they accept a message.
+//
+// A run enters the history only after a peer has accepted it. A rollback that is detected before
+// then has left no trace on any node, so the disk can be rebuilt.
 
 // maxHistoryRuns limits the restarts after which a rollback is certain to remain detectable.
 const maxHistoryRuns = 8
@@ -22,17 +25,8 @@ type runRecord struct {
 	History []storage.RunStart `json:"History,omitempty"`
 }
 
-// runRecords holds the records of a node and of its peers. The previous release sends none.
+// runRecords holds the records of a node and of its peers.
 type runRecords map[metadata.NodeID]runRecord
-
-// forkedRuns returns the end of another history, from its first run that contradicts r. It is empty
-// if both can describe a disk that was never rolled back.
-func (r runRecord) forkedRuns(history []storage.RunStart) []storage.RunStart {
-	if at := slices.IndexFunc(history, r.contradicts); at >= 0 {
-		return history[at:]
-	}
-	return nil
-}
 
 // contradicts reports whether a run neither precedes nor continues the recorded state.
 func (r runRecord) contradicts(run storage.RunStart) bool {
@@ -50,14 +44,16 @@ func (r runRecord) contradicts(run storage.RunStart) bool {
 	return detectRollback(r.Latest, runReport{Run: run.Run, InitialVersion: run.DurableVersion}) != nil
 }
 
-// findFork returns a disk of which the two nodes have seen different histories. Both get the same
-// result, so either may know the later state. It skips their own disks, which they check directly.
+// findFork returns a disk of which two nodes have seen different histories. It can belong to one of
+// them. Both get the same result, so either may know the later state.
 func findFork(local, remote runRecords) (storage.Disk, bool) {
 	for _, n := range slices.Sorted(maps.Keys(local)) {
 		a, b := local[n], remote[n]
-		isThirdDisk := a.Latest.ID != 0 && b.Latest.ID != 0 && a.Latest.Incarnation == b.Latest.Incarnation
-		if isThirdDisk && len(a.forkedRuns(b.History))+len(b.forkedRuns(a.History)) > 0 {
+		if slices.ContainsFunc(b.History, a.contradicts) {
 			return storage.Disk{Node: n, Incarnation: a.Latest.Incarnation}, true
+		}
+		if slices.ContainsFunc(a.History, b.contradicts) {
+			return storage.Disk{Node: n, Incarnation: b.Latest.Incarnation}, true
 		}
 	}
 	return storage.Disk{}, false
@@ -65,18 +61,15 @@ func findFork(local, remote runRecords) (storage.Disk, bool) {
 
 // knownRuns returns this node's records.
 func (m *Manager) knownRuns() runRecords {
-	latest := m.peerRuns.snapshot()
-	histories := m.nodeCtx.Identity().Histories
+	id := m.nodeCtx.Identity()
+	progress := m.peerRuns.snapshot()
 
-	all := runRecords{m.nodeCtx.ID: {History: histories[m.nodeCtx.ID]}}
-	for peer, run := range latest {
-		record := runRecord{Latest: run}
-
-		// A peer's new disk is in peerRuns shortly before its history is persisted.
-		if h := histories[peer]; len(h) > 0 && h[0].Incarnation == run.Incarnation {
-			record.History = h
+	all := runRecords{m.nodeCtx.ID: {History: id.Histories[m.nodeCtx.ID]}}
+	for peer, run := range id.Peers {
+		if progress[peer].ID == run.ID {
+			run = progress[peer]
 		}
-		all[peer] = record
+		all[peer] = runRecord{Latest: run, History: id.Histories[peer]}
 	}
 	return all
 }
@@ -92,71 +85,63 @@ func setHistory(id *storage.Node, n metadata.NodeID, history []storage.RunStart)
 	id.Histories = histories
 }
 
-// persistPeerRun persists an accepted run together with its history, if either is new.
-func (m *Manager) persistPeerRun(peer metadata.NodeID, runID uint64, isNewRun bool, history []storage.RunStart) error {
-	hasGrown := endsWithRun(history, runID) && !endsWithRun(m.nodeCtx.Identity().Histories[peer], runID)
-	if !isNewRun && !hasGrown {
+// adoptRecords adopts the later records of an accepted peer, including that of its own run. A node
+// that has missed both histories of a disk thus joins the first side that it meets. Otherwise, it
+// would carry the entries of one side to the other.
+func (m *Manager) adoptRecords(peer metadata.NodeID, run storage.Run, remote runRecords) error {
+	local := m.knownRuns()
+	newRuns := make(runRecords)
+	hasUnreportedProgress := false
+	for n, record := range remote {
+		if n == peer {
+			record.Latest = run
+		}
+		known, latest := local[n].Latest, record.Latest
+
+		// Incarnations have no order, so only a node itself can introduce its next disk.
+		isNewDisk := known.Incarnation != latest.Incarnation && (n == peer || known.ID == 0)
+		isLaterRun := known.Incarnation == latest.Incarnation && known.Number < latest.Number
+		lacksHistory := known.ID == latest.ID && !endsWithRun(local[n].History, latest.ID)
+		switch {
+		case n == m.nodeCtx.ID || !endsWithRun(record.History, latest.ID): // An unused run is no evidence.
+		case isNewDisk, isLaterRun, lacksHistory:
+			newRuns[n] = record
+		case known.ID == latest.ID && known.DurableVersion < latest.DurableVersion:
+			// The progress of a connected node is persisted with its reports, so that a slow disk does
+			// not delay a reconnection.
+			m.peerRuns.recordProgress(n, latest)
+			hasUnreportedProgress = hasUnreportedProgress || n != peer && !m.nodeCtx.Transport.Up(n)
+		}
+	}
+	if len(newRuns) == 0 && !hasUnreportedProgress {
 		return nil
 	}
 
 	return m.updateRecord(func(id *storage.Node) {
-		// A delayed startup check lacks the run itself.
-		if !endsWithRun(id.Histories[peer], runID) {
-			setHistory(id, peer, history)
+		for n, record := range newRuns {
+			m.peerRuns.record(n, record.Latest)
+			setHistory(id, n, record.History)
 		}
+
+		// A separation concerns a disk, so it ends when the peer has another.
+		isReplaced := func(s storage.Separation) bool {
+			return s.Peer.Node == peer && s.Peer.Incarnation != run.Incarnation
+		}
+		id.Separations = slices.DeleteFunc(slices.Clone(id.Separations), isReplaced)
 	})
 }
 
-// persistOwnRun adds the current run to this node's history, or sets its HadQuorum flag.
-func (m *Manager) persistOwnRun(hasQuorum bool) error {
-	isRecorded := func(id *storage.Node) bool {
-		h := id.Histories[id.NodeID]
-		return endsWithRun(h, id.Run.ID) && (h[len(h)-1].HadQuorum || !hasQuorum)
-	}
-	if isRecorded(m.nodeCtx.Identity()) {
-		return nil
-	}
+// isRunInHistory reports whether a node record's own history ends with its run.
+func isRunInHistory(id *storage.Node) bool { return endsWithRun(id.Histories[id.NodeID], id.Run.ID) }
 
+// persistOwnRun adds the current run to this node's history.
+func (m *Manager) persistOwnRun() error {
 	return m.updateRecord(func(id *storage.Node) {
-		if isRecorded(id) {
+		if isRunInHistory(id) {
 			return // by a concurrent verification
 		}
 
-		isCurrent := func(run storage.RunStart) bool { return run.ID == id.Run.ID }
-		h := slices.DeleteFunc(slices.Clone(id.Histories[id.NodeID]), isCurrent)
-		h = append(h, storage.RunStart{Run: id.Run, HadQuorum: hasQuorum})
+		h := append(slices.Clone(id.Histories[id.NodeID]), storage.RunStart{Run: id.Run})
 		setHistory(id, id.NodeID, h[max(0, len(h)-maxHistoryRuns):])
 	})
-}
-
-// hasQuorumWith reports whether this node, its verified peers and another node, which can be this
-// node, are a majority of the metadata voters.
-func (m *Manager) hasQuorumWith(other metadata.NodeID) bool {
-	voters := slices.Collect(maps.Keys(m.nodeCtx.Identity().BootstrapMembers))
-	if meta := m.latestImage().Meta; meta != nil {
-		voters = nil
-		for _, r := range meta.CurrentVoters() {
-			voters = append(voters, r.Node)
-		}
-	}
-
-	connected := 0
-	for _, n := range voters {
-		if n == m.nodeCtx.ID || n == other || m.verified.Has(n) {
-			connected++
-		}
-	}
-	return connected > len(voters)/2
-}
-
-// latestImage returns the current image, or the stored image until the metadata replica is open.
-func (m *Manager) latestImage() *metadata.Image {
-	image := m.nodeCtx.Image()
-	if image.Meta != nil {
-		return image
-	}
-	if stored, err := m.StoredImage(); err == nil {
-		return stored
-	}
-	return image
 }

@@ -30,7 +30,9 @@ func TestFindFork(t *testing.T) {
 		{"earlier run", recordOf(100, first), false},
 		{"later run", recordOf(300, first, second, third), false},
 		{"history that has lost its start", recordOf(900, runStart(12, 120, 800)), false},
-		{"later run of the previous release", runRecord{Latest: third.Run}, false},
+		{"later run without a history", runRecord{Latest: third.Run}, false},
+		{"the disk's own record", runRecord{History: []storage.RunStart{first, second, third}}, false},
+		{"the copy's own record", runRecord{History: []storage.RunStart{first, second, runStart(3, 31, 150)}}, true},
 		{"rejected run that exchanged no messages",
 			runRecord{Latest: runStart(3, 31, 150).Run, History: known.History}, false},
 		{"another disk", runRecord{Latest: storage.Run{Incarnation: 8, Number: 1, ID: 11}}, false},
@@ -46,24 +48,5 @@ func TestFindFork(t *testing.T) {
 				t.Errorf("%s: got %v, %v, want %v", c.name, disk, isForked, c.isForked)
 			}
 		}
-	}
-}
-
-// A disk is rejected once the logs of two nodes with different histories of it were found to agree,
-// even by the node that had accepted it, and even if it had a quorum.
-func TestCheckHistoryRejectsAbandonedDisk(t *testing.T) {
-	m, _ := newMember(nil)
-	run := runStart(1, 30, 0)
-	run.HadQuorum = true
-	check := func() error { return m.checkHistory(3, runReport{Run: run.Run}, []storage.RunStart{run}) }
-	if err := check(); err != nil {
-		t.Fatalf("before the comparison: %v", err)
-	}
-
-	id := *m.nodeCtx.Identity()
-	id.Comparisons = []storage.LogComparison{{RolledBack: storage.Disk{Node: 3, Incarnation: 7}}}
-	m.nodeCtx.SetIdentity(&id)
-	if err := check(); err == nil || m.displaced.Load() {
-		t.Errorf("got error %v and displaced=%v, want a rejection", err, m.displaced.Load())
 	}
 }

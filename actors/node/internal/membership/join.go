@@ -35,11 +35,8 @@ func (m *Manager) Start() error {
 		if err := m.checkRollback(); err != nil {
 			return err
 		}
-		if m.displaced.Load() {
-			m.nodeCtx.Wait(actors.Forever, m.nodeCtx.Stopping)
-		}
 		if m.nodeCtx.Stopped() {
-			return context.Canceled // A rejected clone or a displaced store must not open its replicas.
+			return context.Canceled // A rejected clone must not open its replicas.
 		}
 		if caller, ok := m.nodeCtx.Transport.(transport.DirectCaller); ok {
 			m.nodeCtx.StartTask(func() { m.watchForClone(caller) })

@@ -55,9 +55,7 @@ type Manager struct {
 	rpcs    *rpc.Registry
 
 	verified, verifying nodectx.NodeSet // peers with completed and in-progress verification
-	identified          nodectx.NodeSet // peers whose handshake showed a member; includes verified
-	comparing           nodectx.NodeSet // peers whose logs are being compared
-	displaced           atomic.Bool     // see startDisplacement
+	identified          nodectx.NodeSet // peers that are neither disconnected nor separated since their handshake
 	foreign             nodectx.NodeSet // peers whose last handshake was from another cluster
 	unverified          unverifiedQueue // RPCs from peers that are not verified yet
 	peerRuns            peerRuns
@@ -68,6 +66,10 @@ type Manager struct {
 	handshakeTimeouts rpc.AdaptiveTimeouts[metadata.NodeID]
 	seedTimeouts      rpc.AdaptiveTimeouts[string] // for handshakes, by control address
 	joinTimeouts      rpc.AdaptiveTimeouts[int]    // by index in seeds
+
+	// acceptMu prevents the concurrent acceptance of peers with different histories. It is acquired
+	// before recordMu.
+	acceptMu sync.Mutex
 
 	recordMu      sync.Mutex // serializes updates of the node record
 	recordVersion uint64     // store version after the last record update or noted write; guarded by recordMu
@@ -99,6 +101,7 @@ func New(nodeCtx *nodectx.Node, o Options) *Manager {
 	m := &Manager{
 		Options:   o,
 		nodeCtx:   nodeCtx,
+		peerRuns:  peerRuns{runs: map[metadata.NodeID]storage.Run{}, accepted: map[metadata.NodeID]storage.Run{}},
 		peerAddrs: peerAddresses{},
 		removed:   make(chan struct{}),
 	}
@@ -119,8 +122,6 @@ func (m *Manager) RegisterRPCs(t *rpc.Registry) {
 	cloneCheckRPC.HandleAsync(t, m.handleCloneCheck)
 	joinRPC.HandleAsync(t, m.handleJoin)
 	expendableRPC.Handle(t, m.handleExpendable)
-	logRangesRPC.HandleInGoroutine(t, m.handleLogRanges)
-	logDigestsRPC.HandleInGoroutine(t, m.handleLogDigests)
 	diskInUseRPC.HandleInGoroutine(t, m.handleDiskInUse)
 }
 
@@ -141,7 +142,6 @@ func (m *Manager) LoadIdentity() error {
 	}
 
 	m.assignNextRun(&id)
-	m.peerRuns.runs = make(map[metadata.NodeID]storage.Run)
 	maps.Copy(m.peerRuns.runs, id.Peers)
 
 	if err := m.Disk.WriteNode(id); err != nil {

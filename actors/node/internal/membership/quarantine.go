@@ -3,6 +3,7 @@ package membership
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/troupe-mq/troupe/actors/component/nodectx"
@@ -62,6 +63,28 @@ func QuarantineStore(
 	}
 	nodeCtx.Log.Error("quarantined corrupt store; rejoining the cluster with an empty disk",
 		"dir", dir, "moved_to", path, "error", u.Cause, "event", "store.quarantined")
+	return nil
+}
+
+// DisplaceStore completes the Displacement that an earlier release has recorded. replace sets the
+// closed store aside, and returns its new path.
+func DisplaceStore(
+	nodeCtx *nodectx.Node, id storage.Node, replace func(cause error, initial storage.Node) (string, error),
+) error {
+	// The record of the rolled-back peer would separate this node from it.
+	initial := retiredNodeRecord(id, newIncarnation())
+	initial.Peers = nil
+
+	// The first line appears in the status.
+	cause := fmt.Errorf("%w after the data directory of node %d was rolled back\n\n%s",
+		storage.ErrDisplaced, id.Displacement.RolledBack, strings.Join(id.Displacement.Losses, "\n"))
+	path, err := replace(cause, initial)
+	if err != nil {
+		return fmt.Errorf("set the displaced store aside: %w", err)
+	}
+
+	nodeCtx.Log.Error("set the displaced store aside; rejoining the cluster with an empty disk",
+		"moved_to", path, "event", "store.displaced")
 	return nil
 }
 

@@ -32,6 +32,10 @@ type runReport struct {
 	InitialVersion uint64 `json:"InitialVersion"` // store version at the start of the run
 }
 
+func (r runReport) disk(n metadata.NodeID) storage.Disk {
+	return storage.Disk{Node: n, Incarnation: r.Incarnation}
+}
+
 // runCheckRequest is the request of runCheckRPC.
 type runCheckRequest struct {
 	Report  runReport  `json:"Report"`
@@ -47,9 +51,9 @@ type runCheckResponse struct {
 	// The run of a clone is neither checked nor recorded.
 	Verdict cloneVerdict `json:"Verdict,omitzero"`
 	// Deferred means that the run is not rejected, but may not exchange Raft messages with the
-	// responder yet. See checkMovedRun and divergence.go.
+	// responder. See checkMovedRun and divergence.go.
 	Deferred bool `json:"Deferred,omitempty"`
-	// Known holds the responder's records if the request had the caller's.
+	// Known holds the responder's records.
 	Known *runRecords `json:"Known,omitempty"`
 }
 
@@ -73,56 +77,56 @@ func detectRollback(known storage.Run, report runReport) error {
 	return nil
 }
 
-// mergeRun returns the run to record after an accepted report. The version of an incarnation never
-// decreases.
-func mergeRun(known storage.Run, report runReport) storage.Run {
-	if known.Incarnation == report.Incarnation {
-		report.DurableVersion = max(report.DurableVersion, known.DurableVersion)
-	}
-	return report.Run
-}
-
-// peerRuns holds the latest reported run of each peer.
+// peerRuns holds the latest runs of the peers.
 type peerRuns struct {
-	mu   sync.Mutex
+	mu sync.Mutex
+	// runs holds the last run of each peer's history, with its highest known version.
 	runs map[metadata.NodeID]storage.Run
+	// accepted holds the last run that passed its check. It is neither persisted nor relayed, because
+	// another peer can still reject it, and it would then look like a second history.
+	accepted map[metadata.NodeID]storage.Run
 }
 
-// checkAndRecord checks a report for rollback and records it. isNewRun is true if the run ID has
-// changed.
-func (r *peerRuns) checkAndRecord(n metadata.NodeID, report runReport) (isNewRun bool, err error) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-
-	known := r.runs[n]
-	if err := detectRollback(known, report); err != nil {
-		return false, err
-	}
-
-	r.runs[n] = mergeRun(known, report)
-	return known.ID != report.ID, nil
-}
-
-// check checks a report for rollback without recording it.
+// check checks a report for rollback.
 func (r *peerRuns) check(n metadata.NodeID, report runReport) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return detectRollback(r.runs[n], report)
+	return cmp.Or(detectRollback(r.runs[n], report), detectRollback(r.accepted[n], report))
+}
+
+// accept makes a checked run the current run of node n.
+func (r *peerRuns) accept(n metadata.NodeID, run storage.Run) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.accepted[n] = run
+}
+
+// current returns the latest accepted run of node n.
+func (r *peerRuns) current(n metadata.NodeID) storage.Run {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return cmp.Or(r.accepted[n], r.runs[n])
 }
 
 // isCurrent reports whether runID is the latest accepted run of node n.
-func (r *peerRuns) isCurrent(n metadata.NodeID, runID uint64) bool {
+func (r *peerRuns) isCurrent(n metadata.NodeID, runID uint64) bool { return r.current(n).ID == runID }
+
+// record sets the last run of a peer's history.
+func (r *peerRuns) record(n metadata.NodeID, run storage.Run) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.runs[n].ID == runID
+	if known := r.runs[n]; known.Incarnation == run.Incarnation {
+		run.DurableVersion = max(run.DurableVersion, known.DurableVersion)
+	}
+	r.runs[n] = run
 }
 
-// recordProgress updates the store version of a known run and ignores other runs.
-func (r *peerRuns) recordProgress(n metadata.NodeID, report runReport) {
+// recordProgress raises the store version of a recorded run and ignores other runs.
+func (r *peerRuns) recordProgress(n metadata.NodeID, run storage.Run) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if known := r.runs[n]; known.ID == report.ID {
-		r.runs[n] = mergeRun(known, report)
+	if known := r.runs[n]; known.ID == run.ID && known.DurableVersion < run.DurableVersion {
+		r.runs[n] = run
 	}
 }
 
@@ -160,7 +164,7 @@ func (m *Manager) HandleRunReport(from metadata.NodeID, body []byte) error {
 	if err := json.Unmarshal(body, &report); err != nil {
 		return err
 	}
-	m.peerRuns.recordProgress(from, report)
+	m.peerRuns.recordProgress(from, report.Run)
 	return nil
 }
 
@@ -218,64 +222,69 @@ func (m *Manager) handleRunCheck(from metadata.NodeID, req runCheckRequest, repl
 	}
 }
 
-// checkPeerRun checks that a peer's disk is neither cloned nor rolled back. It persists a new run
-// before it returns.
+// checkPeerRun checks that a peer's disk is neither cloned nor rolled back, and that both nodes have
+// seen the same histories.
 func (m *Manager) checkPeerRun(from metadata.NodeID, req runCheckRequest) (runCheckResponse, error) {
-	resp := runCheckResponse{RunID: req.Report.ID, Responder: m.newRunReport()}
-	if req.Known != nil {
-		resp.Known = new(m.knownRuns())
-	}
+	resp := runCheckResponse{RunID: req.Report.ID, Responder: m.newRunReport(), Known: new(m.knownRuns())}
 
 	// If the clone's run were recorded, the member's own run would appear to be rolled back.
 	resp.Verdict = m.detectClone(from, req.Report.Incarnation, req.Report.ID)
 
-	history := req.Known[from].History
-	var rollback error
-	if !resp.Verdict.Clone {
-		rollback = m.checkHistory(from, req.Report, history)
+	var rollback, err error
+	switch {
+	case resp.Verdict.Clone:
+	case m.isMovedRun(from, req):
+		err = m.checkHistories(req.Report.disk(from), req.Known)
+		if err == nil {
+			resp.Verdict, rollback = m.checkMovedRun(from, req.Report)
+			resp.Deferred = !resp.Verdict.Clone && rollback == nil
+		}
+	default:
+		rollback, err = m.acceptRun(from, req.Report, req.Known)
 	}
 
-	var isAccepted, isNewRun bool
 	switch {
-	case errors.Is(rollback, errDisplaced):
+	case errors.Is(err, errSeparated):
 		resp.Deferred = true
 		return resp, nil
-	case resp.Verdict.Clone, rollback != nil:
-	case m.isMovedRun(from, req):
-		resp.Verdict, rollback = m.checkMovedRun(from, req.Report)
-		resp.Deferred = !resp.Verdict.Clone && rollback == nil
-	default:
-		isNewRun, rollback = m.peerRuns.checkAndRecord(from, req.Report)
-		isAccepted = rollback == nil
-	}
-
-	if resp.Verdict.Clone {
+	case resp.Verdict.Clone:
 		m.nodeCtx.Log.Warn("rejected a second process with the data directory of a running peer", "peer", from)
-	}
-	if rollback != nil {
+	case rollback != nil:
 		m.nodeCtx.Log.Error("peer's data directory was rolled back; not exchanging messages with it",
 			"peer", from, "error", rollback)
 		resp.RollbackReason = rollback.Error()
 	}
-	if !isAccepted {
-		return resp, nil
-	}
-	resp.Deferred = m.isSeparatedFrom(storage.Disk{Node: from, Incarnation: req.Report.Incarnation}, req.Known)
+	return resp, err
+}
 
-	// The peer starts to acknowledge writes after this response. If its run were only in memory, a
-	// power loss in the whole cluster would erase the evidence of a later rollback.
-	err := m.persistPeerRun(from, req.Report.ID, isNewRun, history)
+// acceptRun checks a peer's run and records, and adopts them. rollback is the evidence, if any, that
+// the run is rolled back and has not been used. err is errSeparated or a fatal write error.
+func (m *Manager) acceptRun(peer metadata.NodeID, report runReport, remote runRecords) (rollback, err error) {
+	m.acceptMu.Lock()
+	defer m.acceptMu.Unlock()
+
+	if err := m.checkHistories(report.disk(peer), remote); err != nil {
+		return nil, err
+	}
+	if rollback := m.peerRuns.check(peer, report); rollback != nil {
+		return rollback, nil
+	}
+	m.peerRuns.accept(peer, report.Run)
+
+	// The peer starts to acknowledge writes after its check. If its run were only in memory, a power
+	// loss in the whole cluster would erase the evidence of a later rollback.
+	err = m.adoptRecords(peer, report.Run, remote)
 	if err != nil {
 		m.nodeCtx.FatalUnlessStopping(err)
 	}
-	return resp, err
+	return nil, err
 }
 
 // runCheckRPC requests a rollback check of the caller's disk.
 var runCheckRPC = rpc.Method[runCheckRequest, runCheckResponse]{Name: "rollback-check", AllowUnverified: true}
 
 var errRunDeferred = errors.New(
-	"the peer has not connected to this node's new address yet, or its logs may have diverged")
+	"the peer has not connected to this node's new address yet, or has seen another history")
 
 // checkRun performs a mutual rollback check with a peer. rollback is the peer's evidence, if any,
 // that the local disk was rolled back. On error, the nodes must not exchange Raft messages yet. If
@@ -292,9 +301,6 @@ func (m *Manager) checkRun(peer metadata.NodeID) (rollback string, err error) {
 
 	// ignore a result for the run before the disk was retired
 	isCurrentRun := resp.RunID == m.nodeCtx.Identity().Run.ID
-	if resp.RollbackReason != "" && isCurrentRun {
-		return resp.RollbackReason, nil
-	}
 	if resp.Verdict.Clone {
 		err := m.newCloneError(resp.Verdict)
 		if isCurrentRun {
@@ -302,37 +308,27 @@ func (m *Manager) checkRun(peer metadata.NodeID) (rollback string, err error) {
 		}
 		return "", err
 	}
+
+	known := *cmp.Or(resp.Known, &runRecords{})
+	if resp.RollbackReason != "" && isCurrentRun {
+		// Another peer may have accepted this run since the request. The disk is then in use, and must
+		// not be retired.
+		if err := m.checkHistories(resp.Responder.disk(peer), known); err != nil {
+			return "", err
+		}
+		return resp.RollbackReason, nil
+	}
 	if !resp.Deferred {
 		m.runAccepted.Store(true)
 	}
 
-	// The responder is recorded even if it defers this run, or two moved nodes would wait for each
+	// The responder is accepted even if it defers this run, or two moved nodes would wait for each
 	// other forever.
-	known := *cmp.Or(resp.Known, &runRecords{})
-	if err := m.acceptResponder(peer, resp.Responder, known[peer].History); err != nil {
-		return "", err
+	peerRollback, err := m.acceptRun(peer, resp.Responder, known)
+	if resp.Deferred {
+		return "", cmp.Or(err, peerRollback, errRunDeferred)
 	}
-
-	switch {
-	case m.isSeparatedFrom(storage.Disk{Node: peer, Incarnation: resp.Responder.Incarnation}, known):
-		return "", errSeparated
-	case resp.Deferred:
-		return "", errRunDeferred
-	}
-	return "", nil
-}
-
-// acceptResponder checks the run of a peer that has responded for a rollback, and persists it.
-func (m *Manager) acceptResponder(peer metadata.NodeID, report runReport, history []storage.RunStart) error {
-	if err := m.checkHistory(peer, report, history); err != nil {
-		return err
-	}
-
-	isNewRun, err := m.peerRuns.checkAndRecord(peer, report)
-	if err != nil {
-		return err
-	}
-	return m.persistPeerRun(peer, report.ID, isNewRun, history)
+	return "", cmp.Or(err, peerRollback)
 }
 
 const (

@@ -54,23 +54,25 @@ func TestPeerRunsRetainHighestVersion(t *testing.T) {
 	run := func(number, id, version, opened uint64) runReport {
 		return runReport{storage.Run{Incarnation: 7, Number: number, ID: id, DurableVersion: version}, opened}
 	}
-	if isNew, err := l.checkAndRecord(3, run(1, 100, 10, 0)); !isNew || err != nil {
-		t.Fatalf("first run: got isNew=%v, error %v", isNew, err)
-	}
-	l.recordProgress(3, run(1, 100, 90, 0))
-	l.recordProgress(3, run(1, 100, 50, 0))   // delayed report
-	l.recordProgress(3, run(2, 200, 500, 90)) // ignored: the run has not been checked
+
+	l.record(3, run(1, 100, 10, 0).Run)
+	l.recordProgress(3, run(1, 100, 90, 0).Run)
+	l.recordProgress(3, run(1, 100, 50, 0).Run)   // delayed report
+	l.recordProgress(3, run(2, 200, 500, 90).Run) // ignored: the run has not been checked
 	if got := l.snapshot()[3]; got.DurableVersion != 90 || got.ID != 100 {
 		t.Fatalf("got %+v, want run 100 at version 90", got)
 	}
-	if _, err := l.checkAndRecord(3, run(2, 201, 60, 60)); err == nil {
+
+	if err := l.check(3, run(2, 201, 60, 60)); err == nil {
 		t.Fatal("rollback from version 90 to 60 was accepted")
 	}
-	if isNew, err := l.checkAndRecord(3, run(2, 200, 91, 90)); !isNew || err != nil {
-		t.Fatalf("next run: got isNew=%v, error %v", isNew, err)
+	if err := l.check(3, run(2, 200, 91, 90)); err != nil {
+		t.Fatalf("next run: %v", err)
 	}
-	if isNew, err := l.checkAndRecord(3, run(1, 100, 90, 0)); isNew || err == nil {
-		t.Fatalf("stale run: got isNew=%v, error %v", isNew, err)
+
+	l.record(3, run(2, 200, 91, 90).Run)
+	if err := l.check(3, run(1, 100, 90, 0)); err == nil {
+		t.Fatal("the previous run was accepted")
 	}
 }
 
@@ -94,9 +96,7 @@ func TestPeerRunsPersistedAfterLastLocalWrite(t *testing.T) {
 	report := runReport{Run: storage.Run{Incarnation: 7, Number: 1, ID: 30}}
 	for second, want := range []bool{true, true, true, false} {
 		report.DurableVersion++
-		if _, err := m.peerRuns.checkAndRecord(3, report); err != nil {
-			t.Fatal(err)
-		}
+		m.peerRuns.record(3, report.Run)
 
 		if got := m.shouldPersistPeerRuns(); got != want {
 			t.Fatalf("%d seconds after the write: got %v, want %v", second, got, want)

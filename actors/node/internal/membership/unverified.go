@@ -13,7 +13,7 @@ import (
 
 // A node serves RPCs only to verified cluster members. A node of another cluster, or any program
 // that implements the peer protocol, must not read data or change leaderships, metadata or logs.
-// The handshake and join RPCs are exempt. The RPCs that compare logs require only the handshake.
+// The handshake and join RPCs are exempt.
 
 const (
 	maxQueuedRPCsPerPeer = 256      // RPCs waiting for the peer's verification
@@ -63,23 +63,13 @@ func (u *unverifiedQueue) add(from metadata.NodeID, q queuedRPC) bool {
 
 // removePeer removes and returns all RPCs from a peer.
 func (u *unverifiedQueue) removePeer(from metadata.NodeID) []queuedRPC {
-	return u.removeMatching(from, func(string) bool { return true })
-}
-
-// removeMatching removes and returns the RPCs from a peer whose kind matches.
-func (u *unverifiedQueue) removeMatching(from metadata.NodeID, matches func(kind string) bool) (all []queuedRPC) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 
-	waiting := u.byPeer[from]
+	all := u.byPeer[from]
 	delete(u.byPeer, from)
-	for _, q := range waiting {
-		if matches(q.kind) {
-			all = append(all, q)
-			u.bytes -= len(q.body)
-		} else {
-			u.byPeer[from] = append(u.byPeer[from], q)
-		}
+	for _, q := range all {
+		u.bytes -= len(q.body)
 	}
 	return all
 }
@@ -115,15 +105,10 @@ func (m *Manager) failExpiredRPCs() {
 	}
 }
 
-// mayCall reports whether a peer has passed the checks that an RPC requires.
-func (m *Manager) mayCall(from metadata.NodeID, kind string) bool {
-	return m.rpcs.AllowsUnverified(kind) || m.verified.Has(from) || (isComparisonRPC(kind) && m.identified.Has(from))
-}
-
 // HandleRPC dispatches an RPC immediately if the peer is verified or the method does not require
 // that. Otherwise it queues the RPC and starts verification.
 func (m *Manager) HandleRPC(from metadata.NodeID, kind string, body []byte, reply func([]byte, error)) {
-	if m.mayCall(from, kind) {
+	if m.rpcs.AllowsUnverified(kind) || m.verified.Has(from) {
 		m.rpcs.Dispatch(from, kind, body, reply)
 		return
 	}
@@ -135,21 +120,14 @@ func (m *Manager) HandleRPC(from metadata.NodeID, kind string, body []byte, repl
 	}
 
 	m.startVerification(from)
-	if m.mayCall(from, kind) { // verification may have finished before the RPC was queued
+	if m.verified.Has(from) { // verification may have finished before the RPC was queued
 		m.dispatchQueuedRPCs(from)
 	}
 }
 
-// dispatchQueuedRPCs dispatches the queued RPCs that a peer may call now.
+// dispatchQueuedRPCs dispatches the queued RPCs of a newly verified peer.
 func (m *Manager) dispatchQueuedRPCs(from metadata.NodeID) {
-	matches := isComparisonRPC
-	if m.verified.Has(from) {
-		matches = func(string) bool { return true }
-	} else if !m.identified.Has(from) {
-		return
-	}
-
-	for _, q := range m.unverified.removeMatching(from, matches) {
+	for _, q := range m.unverified.removePeer(from) {
 		m.rpcs.Dispatch(from, q.kind, q.body, q.reply)
 	}
 }

@@ -88,42 +88,37 @@ func (m *Manager) startVerification(peer metadata.NodeID) {
 		}
 
 		m.identified.Set(peer, true)
-		m.dispatchQueuedRPCs(peer)
-
-		// The check passes the history to the peer, so it must include this run.
-		if err := m.persistOwnRun(false); err != nil {
-			m.nodeCtx.FatalUnlessStopping(err)
-			return
-		}
-
-		switch rollback, err := m.checkRun(peer); {
+		switch rollback, err := m.announceRun(peer); {
 		case rollback != "":
 			retireErr := m.retireDisk(peer, rollback)
 			m.nodeCtx.FatalUnlessStopping(errors.Join(fmt.Errorf("%w: %s", errRolledBack, rollback), retireErr))
+		case errors.Is(err, errSeparated): // logged once, by separate
+			m.nodeCtx.Sleep(handshakeTimeout)
 		case err != nil:
 			m.nodeCtx.Log.Warn("peer verification failed; will retry", "peer", peer, "error", err)
 			m.nodeCtx.Sleep(handshakeTimeout)
-		case m.peerRuns.snapshot()[peer].Incarnation != other.Incarnation:
+		case m.peerRuns.current(peer).Incarnation != other.Incarnation:
 			// The peer retired its disk after the handshake, so it is no longer the member that responded.
-		default:
-			m.markVerified(peer)
+		case m.identified.Has(peer):
+			m.verified.Set(peer, true)
+			m.dispatchQueuedRPCs(peer)
 		}
 	})
 }
 
-// markVerified starts the exchange of messages with a peer that has passed all checks.
-func (m *Manager) markVerified(peer metadata.NodeID) {
-	// The quorum must be durable before the first message that it permits. It is also checked
-	// afterwards, because peers that are verified concurrently can form it together.
-	err := m.persistOwnRun(m.hasQuorumWith(peer))
-	if err == nil && m.identified.Has(peer) && !m.displaced.Load() {
-		m.verified.Set(peer, true)
-		m.dispatchQueuedRPCs(peer)
-		err = m.persistOwnRun(m.hasQuorumWith(peer))
+// announceRun is like checkRun, but the peer receives a history that includes the current run. A
+// separate check precedes that addition, so that a rollback that it detects is still harmless.
+func (m *Manager) announceRun(peer metadata.NodeID) (rollback string, err error) {
+	if !isRunInHistory(m.nodeCtx.Identity()) {
+		if rollback, err := m.checkRun(peer); rollback != "" || err != nil {
+			return rollback, err
+		}
+		if err := m.persistOwnRun(); err != nil {
+			m.nodeCtx.FatalUnlessStopping(err)
+			return "", err
+		}
 	}
-	if err != nil {
-		m.nodeCtx.FatalUnlessStopping(err)
-	}
+	return m.checkRun(peer)
 }
 
 // notifyRemoved notifies a peer that it is no longer a member. The peer may not detect this itself:

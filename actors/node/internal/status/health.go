@@ -68,6 +68,9 @@ func (o *Observer) buildSnapshot(ctx context.Context) clusterhealth.Snapshot {
 	snap.Outages = o.peerEvents.Outages(o.nodeCtx.Now())
 	snap.ForeignPeers = o.Membership.ForeignPeers()
 	snap.Mismatches = o.mismatches()
+	for _, s := range o.nodeCtx.Separations() {
+		snap.SeparatedPeers = append(snap.SeparatedPeers, s.Peer.Node)
+	}
 
 	// Starvation comes from node health instead of the reports, because a starved node may be too
 	// slow to send its report.

@@ -138,7 +138,7 @@ type Membership interface {
 	HasEmptyDisk(context.Context, *metadata.Node) bool
 	// ForeignPeers returns the connected peers that belong to another cluster.
 	ForeignPeers() []metadata.NodeID
-	// Divergences describes the local records that the cluster may lack after a rollback.
+	// Divergences describes the histories that a rolled-back disk has caused.
 	Divergences() []clusterhealth.Condition
 }
 
