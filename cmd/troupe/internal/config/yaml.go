@@ -50,7 +50,8 @@ func (r *resolver) loadYAML(path string) {
 // change a password such as 007 into 7. The zero value is null.
 type yamlValue struct {
 	fields map[string]yamlValue // nil unless the value is a map
-	text   string               // a scalar, or the comma-separated items of a list
+	items  []string             // nil unless the value is a list
+	text   string               // of a scalar
 	scalar *yaml.Node           // nil unless the value is a scalar
 }
 
@@ -60,10 +61,7 @@ func (v *yamlValue) UnmarshalYAML(node *yaml.Node) error {
 	case yaml.MappingNode:
 		return node.Decode(&v.fields)
 	case yaml.SequenceNode:
-		var items []string
-		err := node.Decode(&items)
-		v.text = strings.Join(items, ",")
-		return err
+		return node.Decode(&v.items)
 	}
 
 	v.scalar = node
@@ -76,12 +74,33 @@ func flatten(prefix string, fields map[string]yamlValue, emit func(name, value s
 		switch name := prefix + key; {
 		case v.fields != nil:
 			flatten(name+".", v.fields, emit)
+		case v.items != nil:
+			emit(name, joinList(name, v.items))
 		case v.scalar != nil && isNumeric(name):
 			emit(name, decimalText(v.scalar, v.text))
 		default:
 			emit(name, v.text)
 		}
 	}
+}
+
+// multilineSetting matches the settings that hold PEM blocks or login modules, with any listener prefix.
+var multilineSetting = regexp.MustCompile(
+	`(^|\.)(ssl\.truststore\.certificates|ssl\.keystore\.certificate\.chain|sasl\.jaas\.config)$`)
+
+// splitName matches a distinguished name that YAML has split at its commas, as in [User:CN=bob,O=Acme].
+var splitName = regexp.MustCompile(`=[^;]*(;[\w.]+=[^;]*)+`)
+
+// joinList joins the items of a list with the separator of the named setting.
+func joinList(name string, items []string) string {
+	switch {
+	case name == "super.users":
+		rejoin := func(parts string) string { return strings.ReplaceAll(parts, ";", ",") }
+		return splitName.ReplaceAllStringFunc(strings.Join(items, ";"), rejoin)
+	case multilineSetting.MatchString(name):
+		return strings.Join(items, "\n")
+	}
+	return strings.Join(items, ",")
 }
 
 // isNumeric reports whether the value of a setting is a number.

@@ -75,3 +75,24 @@ empty: {}
 		t.Errorf("got settings %q, want %q", got, want)
 	}
 }
+
+func TestYAMLListsUseTheSeparatorOfTheSetting(t *testing.T) {
+	for _, c := range []struct{ name, text, want string }{
+		{"listeners", "[a, b]", "a,b"},
+		{"super.users", "[User:admin, User:ops]", "User:admin;User:ops"},
+		{"super.users", "\n- User:CN=bob,O=Acme\n- User:CN=eve,O=Acme", "User:CN=bob,O=Acme;User:CN=eve,O=Acme"},
+		{"super.users", "[User:CN=bob,OU=a:b,O=Acme, User:ops]", "User:CN=bob,OU=a:b,O=Acme;User:ops"},
+		{"super.users", "[]", ""},
+		{"ssl.truststore.certificates", "[a, b]", "a\nb"},
+		{"listener.name.a.ssl.keystore.certificate.chain", "[a, b]", "a\nb"},
+		{"listener.name.a.plain.sasl.jaas.config", "[a;, b;]", "a;\nb;"},
+
+		// Validation rejects the items without a type.
+		{"super.users", "[User:admin, ops]", "User:admin;ops"},
+		{"super.users", "[User:admin, CN=ops]", "User:admin;CN=ops"},
+	} {
+		if got := flattenText(t, c.name+": "+c.text)[c.name]; got != c.want {
+			t.Errorf("%s: %s was read as %q, want %q", c.name, c.text, got, c.want)
+		}
+	}
+}
