@@ -146,19 +146,21 @@ func parseUsers(names []string, contents [][]byte) (*passwords, error) {
 // User is an entry in a users file.
 type User struct{ Name, Password string }
 
-// ReadUsers parses user:password lines, ignoring blank lines and lines that start with #.
+// ReadUsers parses user:password lines, ignoring blank lines and lines that start with #. It also
+// ignores the spaces around a name or a password, which would otherwise lock the user out.
 func ReadUsers(text []byte) (all []User, err error) {
 	lineNumber := 0
 	for line := range bytes.Lines(text) {
 		lineNumber++
-		line := strings.TrimRight(string(line), "\r\n")
+		line := strings.TrimSpace(string(line))
 
-		if strings.TrimSpace(line) == "" || strings.HasPrefix(line, "#") {
+		if line == "" || strings.HasPrefix(line, "#") {
 			continue
 		}
 
-		user, password, ok := strings.Cut(line, ":")
-		if !ok || user == "" || password == "" {
+		user, password, _ := strings.Cut(line, ":")
+		user, password = strings.TrimSpace(user), strings.TrimSpace(password)
+		if user == "" || password == "" {
 			// omit the line, which may contain a password
 			return nil, fmt.Errorf("line %d is not user:password", lineNumber)
 		}
