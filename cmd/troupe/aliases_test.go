@@ -38,7 +38,7 @@ func interpret(line string) (meaning string, err error) {
 	root := commandTree()
 	disarm(root)
 	commands.AddFlagAliases(root)
-	normalizeFlagHelp(root)
+	normalizeFlags(root)
 
 	_, err = run(root, strings.Fields(line))
 	return meaning, err

@@ -3,6 +3,7 @@ package main
 import (
 	"errors"
 	"fmt"
+	"regexp"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -49,23 +50,59 @@ func (f *formatFlag) Set(s string) error {
 // --wait[=true|false].
 type opaqueBoolFlag struct{ pflag.Value }
 
-// normalizeFlagHelp adjusts the flags of c and its subcommands for display in help output.
-func normalizeFlagHelp(c *cobra.Command) {
+// decimalFlag is an integer flag that reads 010 as 10, like settings and Kafka's tools. pflag would
+// read it as octal.
+type decimalFlag struct{ pflag.Value }
+
+// leadingZeros matches the zeros before each number of a comma-separated list.
+var leadingZeros = regexp.MustCompile(`((?:^|,)[-+]?)0[0_]*(\d)`)
+
+// Set implements pflag.Value.
+func (f decimalFlag) Set(s string) error {
+	return f.Value.Set(leadingZeros.ReplaceAllString(s, "$1$2"))
+}
+
+// decimalListFlag is a decimalFlag that remains a pflag.SliceValue.
+type decimalListFlag struct {
+	decimalFlag
+	pflag.SliceValue
+}
+
+// normalizeFlags adjusts the help text and the integer syntax of the flags of c and its subcommands.
+func normalizeFlags(c *cobra.Command) {
 	c.InitDefaultHelpFlag()
 	c.InitDefaultVersionFlag()
 	for _, flags := range []*pflag.FlagSet{c.Flags(), c.PersistentFlags()} {
 		flags.VisitAll(func(f *pflag.Flag) {
 			// pflag would interpret backquoted text as the name of the flag's value.
 			f.Usage = strings.ReplaceAll(f.Usage, "`", "")
-			if _, done := f.Value.(opaqueBoolFlag); !done && f.Value.Type() == "bool" {
-				f.Value = opaqueBoolFlag{f.Value}
-			}
+			f.Value = normalizeFlagValue(f.Value)
 		})
 	}
 
 	for _, sub := range c.Commands() {
-		normalizeFlagHelp(sub)
+		normalizeFlags(sub)
 	}
+}
+
+// normalizeFlagValue wraps a boolean or integer value, unless it is already wrapped.
+func normalizeFlagValue(v pflag.Value) pflag.Value {
+	switch v.(type) {
+	case opaqueBoolFlag, decimalFlag, decimalListFlag:
+		return v
+	}
+
+	isInteger := strings.HasPrefix(strings.TrimPrefix(v.Type(), "u"), "int")
+	list, isList := v.(pflag.SliceValue)
+	switch {
+	case v.Type() == "bool":
+		return opaqueBoolFlag{v}
+	case isInteger && isList:
+		return decimalListFlag{decimalFlag: decimalFlag{v}, SliceValue: list}
+	case isInteger:
+		return decimalFlag{v}
+	}
+	return v
 }
 
 // suggestFlag adds a correction to an unknown flag error.

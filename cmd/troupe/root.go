@@ -26,7 +26,7 @@ func rootCommand() *cobra.Command {
 	c := commandTree()
 	commands.ExplainArgumentCounts(c)
 	commands.AddFlagAliases(c)
-	normalizeFlagHelp(c)
+	normalizeFlags(c)
 	return c
 }
 
