@@ -111,6 +111,21 @@ func fromUnixMilli(n int64) (time.Time, error) {
 		return t, nil
 	}
 
+	if unit, t, ok := LikelyUnit(n); ok {
+		return time.Time{}, fmt.Errorf("invalid time %d: the number looks like %s, not Unix milliseconds: write %s",
+			n, unit, t.UTC().Format("2006-01-02T15:04:05.999Z"))
+	}
+	return time.Time{}, fmt.Errorf("invalid time %d: as Unix milliseconds, it is not between 1980 and 2200: "+
+		"write a date such as 2027-01-31, or an age with a unit such as 7d", n)
+}
+
+// LikelyUnit reports whether n is implausible as Unix milliseconds, but plausible in another unit. It
+// returns the name of that unit, such as "seconds" or "a date", and the time that n means in it.
+func LikelyUnit(n int64) (unit string, t time.Time, ok bool) {
+	if isPlausible(time.UnixMilli(n)) {
+		return "", time.Time{}, false
+	}
+
 	type reading struct {
 		unit string
 		time time.Time
@@ -127,10 +142,8 @@ func fromUnixMilli(n int64) (time.Time, error) {
 
 	for _, r := range readings {
 		if isPlausible(r.time) {
-			return time.Time{}, fmt.Errorf("invalid time %d: the number looks like %s, not Unix milliseconds: write %s",
-				n, r.unit, r.time.UTC().Format("2006-01-02T15:04:05.999Z"))
+			return r.unit, r.time, true
 		}
 	}
-	return time.Time{}, fmt.Errorf("invalid time %d: as Unix milliseconds, it is not between 1980 and 2200: "+
-		"write a date such as 2027-01-31, or an age with a unit such as 7d", n)
+	return "", time.Time{}, false
 }

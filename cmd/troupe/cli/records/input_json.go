@@ -184,6 +184,14 @@ func checkJSONText(value []byte) error {
 // The client converts timestamps to nanoseconds.
 var minTimestamp, maxTimestamp = time.Unix(0, math.MinInt64), time.Unix(0, math.MaxInt64)
 
+// checkTimestampRange returns an error if the client cannot represent t.
+func checkTimestampRange(t time.Time) error {
+	if t.Before(minTimestamp) || t.After(maxTimestamp) {
+		return fmt.Errorf("the timestamp's year %d is out of range", t.Year())
+	}
+	return nil
+}
+
 // toRecord returns the record to produce, without the original topic and offset.
 func (j *inputJSON) toRecord() (inputRecord, error) {
 	if j.Header != nil || j.Trailer != nil {
@@ -219,9 +227,7 @@ func (j *inputJSON) toRecord() (inputRecord, error) {
 
 	if j.Timestamp != nil {
 		r.Timestamp = *j.Timestamp
-		if r.Timestamp.Before(minTimestamp) || r.Timestamp.After(maxTimestamp) {
-			err = fmt.Errorf("the timestamp's year %d is out of range", r.Timestamp.Year())
-		}
+		err = cmp.Or(checkTimestampRange(r.Timestamp), err)
 	}
 	return inputRecord{
 		Record: r, keySchema: j.KeySchema, valueSchema: j.ValueSchema, partitionCount: j.PartitionCount,

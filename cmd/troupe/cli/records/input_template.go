@@ -8,10 +8,12 @@ import (
 	"io"
 	"regexp"
 	"strings"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
+	"github.com/troupe-mq/troupe/protocol/timetext"
 )
 
 var (
@@ -80,6 +82,9 @@ func newTemplateSource(in io.Reader, format string, raw, tombstones bool) (recor
 	hasPartition := strings.Contains(t.verbs, "p")
 	return func() (inputRecord, error) {
 		r, err := read()
+		if err == nil && strings.Contains(t.verbs, "d") {
+			err = t.checkTimestamp(r.Timestamp)
+		}
 		if err != nil {
 			return inputRecord{}, err
 		}
@@ -92,6 +97,17 @@ func newTemplateSource(in io.Reader, format string, raw, tombstones bool) (recor
 		}
 		return inputRecord{Record: r}, nil
 	}, nil
+}
+
+// checkTimestamp rejects a %d that is out of range or in another unit than milliseconds. Seconds would
+// date the record 1970, and retention would delete it.
+func (t template) checkTimestamp(timestamp time.Time) error {
+	isNumber := !strings.Contains(t.text, "%d{go")
+	if unit, meant, ok := timetext.LikelyUnit(timestamp.UnixMilli()); ok && isNumber {
+		return fmt.Errorf("the timestamp %d looks like %s, not Unix milliseconds: write %d",
+			timestamp.UnixMilli(), unit, meant.UnixMilli())
+	}
+	return checkTimestampRange(timestamp)
 }
 
 // newRowReader parses each line separately, so that a missing separator cannot join two lines.

@@ -144,6 +144,25 @@ func TestInputIsStoredAsWrittenOrRejected(t *testing.T) {
 	}
 }
 
+func TestTemplateRejectsTimestampInOtherUnit(t *testing.T) {
+	for _, c := range []struct{ format, in, wantErr string }{
+		{`%d %v\n`, "1800000000 a", "looks like seconds, not Unix milliseconds: write 1800000000000"},
+		{`%d %v\n`, "1800000000000000 a", "looks like microseconds"},
+		{`%d %v\n`, "1800000000000000000 a", "looks like nanoseconds"},
+		{`%d %v\n`, "20270131 a", "looks like a date"},
+		{`%d %v\n`, "99999999999999 a", "out of range"},
+		{`%d{big32}%v`, "\x6b\x49\xd2\x00a", "looks like seconds"},
+
+		{`%d %v\n`, "1800000000000 a\n1000 a\n0 a\n-1 a", ""},
+		{`%d{go#2006-01-02#} %v\n`, "1970-01-21 a", ""},
+	} {
+		_, err := readInput(&produceOptions{format: c.format}, strings.NewReader(c.in))
+		if (err == nil) != (c.wantErr == "") || !strings.Contains(fmt.Sprint(err), c.wantErr) {
+			t.Errorf("%q, %q: got error %v, want %q", c.format, c.in, err, c.wantErr)
+		}
+	}
+}
+
 func TestRawInputRetainsBytes(t *testing.T) {
 	if runtime.GOOS == "windows" {
 		t.Skip("CRLF always ends a line on Windows")
