@@ -3,6 +3,7 @@ package records
 import (
 	"bufio"
 	"bytes"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -114,15 +115,18 @@ func (t template) checkTimestamp(timestamp time.Time) error {
 func (t template) newRowReader(
 	parser *kgo.RecordReader, lines textLines, terminator string,
 ) func() (*kgo.Record, error) {
-	// A spreadsheet saves a blank row as its separators.
-	blank := " \t\r"
+	separators := ""
 	for _, separator := range ",;|" {
 		if strings.ContainsRune(t.text, separator) {
-			blank += string(separator)
+			separators += string(separator)
 		}
 	}
-	blank = cli.IfElse(lines.raw, "", blank)
+
+	// A spreadsheet saves a blank row as its separators.
+	blank := cli.IfElse(lines.raw, "", " \t\r"+separators)
 	isTable := t.verbs != "v"
+	hasEncodedField := strings.Contains(t.text, "%k{") || strings.Contains(t.text, "%v{")
+	mayBeCSV := isTable && !lines.raw && !hasEncodedField
 
 	var row []byte
 	var rowReader bytes.Reader
@@ -146,6 +150,9 @@ func (t template) newRowReader(
 			r, err := parser.ReadRecord()
 
 			switch {
+			case err == nil && mayBeCSV && hasQuotedCell(r, separators):
+				return nil, lines.errorf("%.100q has a quoted CSV cell, which a template cannot read: separate the "+
+					"cells with tabs and remove the quotes, use --format json, or use --raw to send exact bytes", line)
 			case err == nil:
 				return r, nil
 			case isBlank:
@@ -156,6 +163,20 @@ func (t template) newRowReader(
 			return nil, lines.errorf("%.100q does not match --format '%s': %v", line, escapeWhitespace(t.text), err)
 		}
 	}
+}
+
+// quotedCell matches a quoted CSV cell, or its start if a separator or a line break has split it.
+var quotedCell = regexp.MustCompile(`^"([^"]|"")*"?$`)
+
+// hasQuotedCell reports whether a field of r is a CSV cell whose quotes are not part of its content. A
+// JSON string without separators is not such a cell, because a schema requires its quotes.
+func hasQuotedCell(r *kgo.Record, separators string) bool {
+	for _, field := range [][]byte{[]byte(r.Topic), r.Key, r.Value} {
+		if quotedCell.Match(field) && (!json.Valid(field) || bytes.ContainsAny(field, separators)) {
+			return true
+		}
+	}
+	return false
 }
 
 // cleanTextReader joins clean lines, for a template whose records span several lines.

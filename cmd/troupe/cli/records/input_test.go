@@ -178,6 +178,38 @@ func TestRawInputRetainsBytes(t *testing.T) {
 	}
 }
 
+func TestTemplateRejectsQuotedCSVCell(t *testing.T) {
+	for _, c := range []struct {
+		name, format, in string
+		raw, isRejected  bool
+	}{
+		{name: "split key", format: `%k,%v\n`, in: `"Smith, John",Paris`, isRejected: true},
+		{name: "split at a space", format: `%k %v\n`, in: `"New York" 5`, isRejected: true},
+		{name: "split ignored column", format: `%t;%k;%v\n`, in: `"a;b";c;d`, isRejected: true},
+		{name: "separator in the value", format: `%k,%v\n`, in: `1,"Smith, John"`, isRejected: true},
+		{name: "doubled quotes", format: `%k\t%v\n`, in: "1\t" + `"{""a"":1}"`, isRejected: true},
+		{name: "line break", format: `%k,%v\n`, in: "1,\"a\nb,c\"", isRejected: true},
+
+		{name: "raw", format: `%k,%v\n`, in: `"Smith, John",Paris`, raw: true},
+		{name: "whole line", format: `%v\n`, in: `"Smith, John`},
+		{name: "rest of the row", format: `%k,%v\n`, in: `1,"Smith, John",Paris`},
+		{name: "quotes in the template", format: `"%k","%v"\n`, in: `"Smith, John","Paris"`},
+		{name: "JSON key", format: `%k,%v\n`, in: `"a",{"b":1,"c":""}`},
+		{name: "JSON string", format: `%k\t%v\n`, in: "1\t" + `"a, \"b\""`},
+		{name: "explicit JSON", format: `%k,%v{json}\n`, in: `1,"a, b"`},
+		{name: "encoded quote", format: `%k,%v{hex}\n`, in: "1,22"},
+	} {
+		p := &produceOptions{format: c.format, schemas: encodeOptions{raw: c.raw}}
+		got, err := readInput(p, strings.NewReader(c.in))
+		if c.isRejected && (got != "" || !strings.Contains(fmt.Sprint(err), "quoted CSV cell")) {
+			t.Errorf("%s: got %s and error %v, want an error about the cell", c.name, got, err)
+		}
+		if !c.isRejected && err != nil {
+			t.Errorf("%s: got error %v, want a record", c.name, err)
+		}
+	}
+}
+
 func TestLineReaderLimitsLines(t *testing.T) {
 	big := strings.Repeat("x", 1<<20)
 	lines := NewLineReader(strings.NewReader(big+"\n"+strings.Repeat("x", maxRecordBytes+1)), "\n")
