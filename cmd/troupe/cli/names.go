@@ -36,10 +36,17 @@ func CompleteNames[M ~map[string]V, V any](
 		names = slices.Sorted(maps.Keys(all))
 		return err
 	})(c, nil)
+	return Completions(names, err)
+}
+
+// Completions returns the result of a lookup for shell completion. It omits names that are unsafe to
+// print, because an escaped name would not select the original.
+func Completions(names []string, err error) ([]string, cobra.ShellCompDirective) {
 	if err != nil {
 		return nil, cobra.ShellCompDirectiveError
 	}
-	return names, cobra.ShellCompDirectiveNoFileComp
+	return slices.DeleteFunc(names, func(name string) bool { return Sanitize(name) != name }),
+		cobra.ShellCompDirectiveNoFileComp
 }
 
 // PartitionName returns "topic-partition", the form used in logs and metrics.

@@ -104,7 +104,9 @@ func (g *groupsOptions) newResetPrinter(out io.Writer) (show func(string, groups
 	if g.export {
 		w := csv.NewWriter(out)
 		show = func(group string, p groups.ResetRow) {
-			cells := []string{group, p.Topic, strconv.Itoa(int(p.Partition)), strconv.FormatInt(p.New, 10)}
+			cells := []string{
+				groups.QuoteGroup(group), p.Topic, strconv.Itoa(int(p.Partition)), strconv.FormatInt(p.New, 10),
+			}
 			if len(g.groups) == 1 {
 				cells = cells[1:]
 			}

@@ -6,12 +6,15 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"unicode"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/troupe-mq/troupe/cmd/troupe/cli"
 )
 
 // OffsetRow is a row of an offset file.
@@ -112,7 +115,28 @@ func parseOffsetRow(cells, columns []string) (row OffsetRow, err error) {
 
 	row.Offset = kadm.Offset{Topic: cell("topic"), Partition: int32(partition), At: offset, LeaderEpoch: -1}
 	if i := slices.Index(columns, "group"); i >= 0 {
-		row.Group = cells[i]
+		row.Group = unquoteGroup(cells[i])
 	}
 	return row, nil
+}
+
+// formulaOrQuote matches the start of a formula, also after the semicolon that some spreadsheets
+// split at. It includes the quote so that no ID equals the quoted form of another.
+var formulaOrQuote = regexp.MustCompile(`(^|;) *[-=+@"]`)
+
+// QuoteGroup returns the cell for a group ID in an offset file. An ID that a spreadsheet or a terminal
+// would interpret becomes a Go string literal, which ParseOffsetRows converts back.
+func QuoteGroup(id string) string {
+	if formulaOrQuote.MatchString(id) || cli.EscapeNonPrintable(id) != id {
+		return strconv.Quote(id)
+	}
+	return id
+}
+
+// unquoteGroup reverses QuoteGroup. It retains any other cell, because Kafka exports IDs unchanged.
+func unquoteGroup(cell string) string {
+	if id, err := strconv.Unquote(cell); err == nil && QuoteGroup(id) == cell {
+		return id
+	}
+	return cell
 }

@@ -50,7 +50,7 @@ func (s *session) allSubjects(ctx context.Context) ([]string, error) {
 	return all, s.reserveRows(len(all), "")
 }
 
-// completeSubjects provides shell completion for subjects, omitting names that are unsafe to print.
+// completeSubjects provides shell completion for subjects.
 func (r *registry) completeSubjects(c *cobra.Command, _ []string, _ string) ([]string, cobra.ShellCompDirective) {
 	var names []string
 	err := r.withSession(func(ctx context.Context, s *session, _ []string) (err error) {
@@ -59,10 +59,5 @@ func (r *registry) completeSubjects(c *cobra.Command, _ []string, _ string) ([]s
 		}
 		return nil
 	})(c, nil)
-	if err != nil {
-		return nil, cobra.ShellCompDirectiveError
-	}
-
-	return slices.DeleteFunc(names, func(name string) bool { return cli.Sanitize(name) != name }),
-		cobra.ShellCompDirectiveNoFileComp
+	return cli.Completions(names, err)
 }
