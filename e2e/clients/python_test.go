@@ -64,7 +64,7 @@ func testKafkaPython202(t *testing.T, c *cluster.Cluster) {
 }
 
 // confluentPackage pins the confluent-kafka-python version.
-const confluentPackage = "confluent-kafka==2.16.2"
+const confluentPackage = "confluent-kafka==2.17.0"
 
 // testConfluent runs the contract test with confluent-kafka-python and its bundled librdkafka.
 func testConfluent(t *testing.T, c *cluster.Cluster) { runContractTest(t, c, confluentClient(t, c)) }
