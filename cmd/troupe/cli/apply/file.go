@@ -2,6 +2,7 @@ package apply
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -230,6 +231,10 @@ func (f *file) addACLs(spec security.ACLSpec) error {
 		return errors.New("hosts is empty: list an address, or omit the field to select all addresses")
 	}
 
+	if err := cmp.Or(checkUnsplit(spec.Allow), checkUnsplit(spec.Deny), checkUnsplit(spec.Users)); err != nil {
+		return err
+	}
+
 	all, err := spec.ACLs()
 	if err != nil {
 		return err
@@ -244,6 +249,25 @@ func (f *file) addACLs(spec security.ACLSpec) error {
 		return fmt.Errorf("the file expands to more than %d ACLs: use prefixed patterns", metadata.MaxACLs)
 	}
 	f.acls = append(f.acls, all...)
+	return nil
+}
+
+// singleAttribute matches one attribute of a distinguished name, and captures the principal type,
+// if any, and the attribute type.
+var singleAttribute = regexp.MustCompile(`^(\w+:)?([\w.]+)=[^,]*$`)
+
+// checkUnsplit rejects a name that YAML has split at its commas, as in [User:CN=bob,O=Acme]. It
+// inspects the values instead of their quotes, because Helm quotes the parts when it renders them.
+func checkUnsplit(names []string) error {
+	for i := 1; i < len(names); i++ {
+		first, next := singleAttribute.FindStringSubmatch(names[i-1]), singleAttribute.FindStringSubmatch(names[i])
+		continuesName := first != nil && next != nil && next[1] == "" && next[2] != first[2]
+		endsInEscape := first != nil && strings.HasSuffix(names[i-1], `\`)
+		if continuesName || endsInEscape {
+			return fmt.Errorf("%q and %q look like parts of one name: put quotes around a name that contains commas, "+
+				"or write User: before each separate name", names[i-1], names[i])
+		}
+	}
 	return nil
 }
 

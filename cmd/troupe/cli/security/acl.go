@@ -74,16 +74,16 @@ type ACLSpec struct {
 
 func (a *ACLSpec) addFlags(c *cobra.Command) {
 	f := c.Flags()
-	f.StringSliceVar(&a.Allow, "allow", nil,
+	addPrincipalsFlag(f, &a.Allow, "allow",
 		"allowed principals; alice is short for User:alice, and * matches all users")
-	f.StringSliceVar(&a.Deny, "deny", nil, "denied principals; deny takes precedence over allow")
+	addPrincipalsFlag(f, &a.Deny, "deny", "denied principals; deny takes precedence over allow")
 	f.StringSliceVar(&a.Hosts, "host", nil, "client IP addresses (default: any)")
 	f.StringSliceVar(&a.Operations, "operation", nil,
 		"all, read, write, create, delete, alter, describe, cluster_action, describe_configs, alter_configs, idempotent_write, create_tokens or describe_tokens")
 	f.StringSliceVar(&a.Topics, "topic", nil, "topic names; * matches all topics")
 	f.StringSliceVar(&a.Groups, "group", nil, "consumer group IDs")
 	f.StringSliceVar(&a.Txns, "transactional-id", nil, "transactional IDs")
-	f.StringSliceVar(&a.Users, "user", nil, "user resources, for the create_tokens and describe_tokens operations")
+	addPrincipalsFlag(f, &a.Users, "user", "user resources, for the create_tokens and describe_tokens operations")
 	f.StringSliceVar(&a.Tokens, "token", nil, "delegation token IDs, for the describe operation")
 	f.BoolVar(&a.Cluster, "cluster", false, "select the cluster resource")
 	f.BoolVar(&a.Prefixed, "prefixed", false, "treat resource names as prefixes")

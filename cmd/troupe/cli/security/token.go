@@ -109,7 +109,7 @@ func tokenCreateCommand(t *cli.Tool) *cobra.Command {
 
 	c.Flags().StringVar(&owner,
 		"owner", "", "token owner (default: you); another owner requires create_tokens on that user")
-	c.Flags().StringSliceVar(&renewers, "renewer", nil,
+	addPrincipalsFlag(c.Flags(), &renewers, "renewer",
 		"principals that may renew and expire the token in addition to its owner")
 	c.Flags().DurationVar(&lifetime, "max-lifetime", 0,
 		"maximum token lifetime, including renewals (default: the cluster setting)")
@@ -144,7 +144,7 @@ func tokenListCommand(t *cli.Tool) *cobra.Command {
 		}),
 	}
 
-	c.Flags().StringSliceVar(&owners, "owner", nil, "list only the tokens of these users")
+	addPrincipalsFlag(c.Flags(), &owners, "owner", "list only the tokens of these users")
 	c.Flags().BoolVar(&secrets, "secrets", false, "print the token secrets")
 	return c
 }
@@ -233,7 +233,7 @@ func tokenExpireCommand(t *cli.Tool) *cobra.Command {
 		}),
 	}
 
-	c.Flags().StringSliceVar(&owners, "owner", nil, "expire all tokens that these users own or created")
+	addPrincipalsFlag(c.Flags(), &owners, "owner", "expire all tokens that these users own or created")
 	a.AddFlags(c)
 	return c
 }
