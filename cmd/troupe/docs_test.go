@@ -116,9 +116,9 @@ const clientConventions = "- **Exit codes**: 0 for success, 1 for failure (inclu
 	"integer offsets. `-o awk` prints tab-separated rows without a header.\n" +
 	"- **Destructive operations** require `--yes`. Without it, the command prints a plan, " +
 	"changes nothing and exits with code 1. `--dry-run` prints the plan and exits with code 0. " +
-	"`troupe apply` uses `--allow` instead of `--yes`.\n" +
-	"- **Bootstrap servers**, in order of precedence: `--brokers`, `TROUPE_BROKERS`, the " +
-	"profile (`troupe profile --help`), `127.0.0.1:9092`. Set TLS, SASL and other options " +
+	"A plan names its cluster on standard error. `troupe apply` uses `--allow` instead of `--yes`.\n" +
+	"- **Bootstrap servers**, in order of precedence: `--brokers`, `TROUPE_BROKERS` (which must not contradict " +
+	"`--profile`), the profile (`troupe profile --help`), `127.0.0.1:9092`. Set TLS, SASL and other options " +
 	"with `-X name=value`. `--bootstrap-server` is an alias for `--brokers`.\n" +
 	"- **Admin API** commands such as `troupe cluster` use the same profile and credentials. Their address is " +
 	"`--address` or `admin.url`, by default the bootstrap servers with port + 2.\n" +

@@ -19,7 +19,7 @@ func TestAdminAddressPrecedence(t *testing.T) {
 		{want: "127.0.0.1:9094"},
 		{tool: Tool{brokers: "a:1, [::1]:5,b"}, want: "a:3 [::1]:7 b:9094"},
 		{tool: Tool{profile: "p"}, want: "p:80"},
-		{tool: Tool{profile: "p"}, env: "e:1", want: "e:1"},
+		{env: "e:1", want: "e:1"},
 		{tool: Tool{profile: "p", brokers: "other:1"}, env: "e:1", want: "other:3"},
 		{tool: Tool{brokers: "other:1"}, flag: "https://u:a,b@f:1", want: "https://u:a,b@f:1"},
 	} {

@@ -110,7 +110,8 @@ func (t *Tool) ProfileCommand() *cobra.Command {
 		Use: "profile", Short: "Manage connection profiles (broker addresses and credentials)",
 		Long: "Manage named sets of connection settings. Select a profile with --profile, " +
 			"TROUPE_PROFILE or `troupe profile use`.\n" +
-			"Override individual settings with -X name=value or environment variables.\n\n" +
+			"Override individual settings with -X name=value or environment variables.\n" +
+			"With --profile, a variable that changes an address is an error.\n\n" +
 			"Settings:\n" + settingsHelp(),
 		Example: `  troupe profile set prod bootstrap.servers=a.example:9092 security.protocol=SASL_SSL sasl.username=alice
   troupe profile use prod

@@ -162,7 +162,6 @@ func (t *Tool) configuredSettings() (settings, error) {
 	if err := s.applyProfile(cmp.Or(t.profile, os.Getenv("TROUPE_PROFILE"))); err != nil {
 		return nil, err
 	}
-	s.override(environmentSettings())
 
 	flags := settings{}
 	if err := flags.addPairs(t.set); err != nil {
@@ -171,12 +170,51 @@ func (t *Tool) configuredSettings() (settings, error) {
 	if t.brokers != "" {
 		flags["bootstrap.servers"] = t.brokers
 	}
+
+	variables := environmentSettings()
+	if err := t.checkProfileAddresses(s, variables, flags); err != nil {
+		return nil, err
+	}
+	s.override(variables)
 	s.override(flags)
 
 	if err := configprovider.ResolveAll(s, os.Environ()); err != nil {
 		return nil, fmt.Errorf("connection settings: %w", err)
 	}
 	return s, nil
+}
+
+// addressSettings lists the settings that select a cluster.
+var addressSettings = []string{"bootstrap.servers", "admin.url", "schema.registry.url"}
+
+// checkProfileAddresses returns an error if a variable would redirect a command from the cluster of
+// its --profile. Ignoring the variable would still send the environment's credentials to that cluster.
+func (t *Tool) checkProfileAddresses(profile, variables, flags settings) error {
+	sorted := func(list string) []string { return slices.Sorted(slices.Values(splitAddresses(list))) }
+
+	for _, name := range addressSettings {
+		// The bootstrap servers also determine the addresses that are not set.
+		selects := func(s settings) bool { return s[name] != "" || s["bootstrap.servers"] != "" }
+		profileSelects := t.profile != "" && selects(profile) && !selects(flags)
+
+		value, isSet := variables[name]
+		if !profileSelects || !isSet || slices.Equal(sorted(value), sorted(profile[name])) {
+			continue
+		}
+
+		variable := shortVariables[name]
+		if os.Getenv(variable) == "" {
+			variable = setting{name: name}.envVar()
+		}
+		return fmt.Errorf("%s=%s contradicts --profile %s, whose %s is %s: unset the variable, or omit the flag",
+			variable, redactValue(name, value), t.profile, name, cmp.Or(redactValue(name, profile[name]), "not set"))
+	}
+	return nil
+}
+
+// shortVariables maps settings to variables that take precedence over those with the prefix TROUPE_X_.
+var shortVariables = map[string]string{
+	"bootstrap.servers": "TROUPE_BROKERS", "admin.url": "TROUPE_ADMIN_ADDRESS", "admin.token": "TROUPE_ADMIN_TOKEN",
 }
 
 func environmentSettings() settings {
@@ -187,9 +225,7 @@ func environmentSettings() settings {
 		}
 	}
 
-	for name, variable := range map[string]string{
-		"bootstrap.servers": "TROUPE_BROKERS", "admin.url": "TROUPE_ADMIN_ADDRESS", "admin.token": "TROUPE_ADMIN_TOKEN",
-	} {
+	for name, variable := range shortVariables {
 		if v := os.Getenv(variable); v != "" {
 			s[name] = v
 		}

@@ -34,3 +34,44 @@ func TestMalformedSettingIsNotPrinted(t *testing.T) {
 		t.Errorf("got error %v, want the position without the password", err)
 	}
 }
+
+func TestVariablesCannotContradictProfileFlag(t *testing.T) {
+	t.Setenv("TROUPE_PROFILES", filepath.Join(t.TempDir(), "profiles.yaml"))
+	all := profiles{Current: "staging", Profiles: map[string]settings{
+		"staging": {"bootstrap.servers": "a:1,b:1"},
+		"login":   {"sasl.username": "alice"},
+	}}
+	if err := all.save(); err != nil {
+		t.Fatal(err)
+	}
+
+	staging := Tool{profile: "staging"}
+	for name, test := range map[string]struct {
+		tool            Tool
+		variable, value string
+		wantErr         bool
+	}{
+		"brokers":           {tool: staging, variable: "TROUPE_BROKERS", value: "c:1", wantErr: true},
+		"bootstrap servers": {tool: staging, variable: "TROUPE_X_BOOTSTRAP_SERVERS", value: "c:1", wantErr: true},
+		"admin API":         {tool: staging, variable: "TROUPE_ADMIN_ADDRESS", value: "c:3", wantErr: true},
+		"registry":          {tool: staging, variable: "TROUPE_X_SCHEMA_REGISTRY_URL", value: "c:8", wantErr: true},
+		"same brokers":      {tool: staging, variable: "TROUPE_BROKERS", value: "b:1, a:1"},
+		"credentials":       {tool: staging, variable: "TROUPE_X_SASL_PASSWORD", value: "secret"},
+		"current profile":   {variable: "TROUPE_BROKERS", value: "c:1"},
+		"no address":        {tool: Tool{profile: "login"}, variable: "TROUPE_BROKERS", value: "c:1"},
+		"brokers flag":      {tool: Tool{profile: "staging", brokers: "d:1"}, variable: "TROUPE_BROKERS", value: "c:1"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Setenv(test.variable, test.value)
+
+			_, err := test.tool.resolveSettings()
+
+			if (err != nil) != test.wantErr {
+				t.Fatalf("got error %v, want an error: %t", err, test.wantErr)
+			}
+			if err != nil && !strings.Contains(err.Error(), test.variable) {
+				t.Errorf("got error %v, want it to name %s", err, test.variable)
+			}
+		})
+	}
+}
