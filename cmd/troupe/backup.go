@@ -250,6 +250,9 @@ func backupOperation(a *adminClient, path, outcome string, params *pflag.FlagSet
 		if before := params.Lookup("before"); before != nil {
 			before.Value.(*timeFlag).note(p)
 		}
+		if *dryRun {
+			cli.NoteCluster(c)
+		}
 		last, err := followBackup(p, body)
 		if err == nil {
 			err = printBackupResult(p, last, ifElse(*dryRun, "", outcome))

@@ -48,8 +48,12 @@ Repeat the command if it is interrupted.`,
 		p := cli.NewPrinter(c, ifElse(asJSON, "json", "text"))
 		q := url.Values{"cluster": {cluster}, "keep-referenced": {strconv.FormatBool(keepReferenced)}}
 		if dryRun || !accepted {
-			if err := requestCleanup(c, a, p, q, true); err != nil || dryRun {
+			if err := requestCleanup(c, a, p, q, true); err != nil {
 				return err
+			}
+			if dryRun {
+				cli.NoteCluster(c)
+				return nil
 			}
 			if err := confirmDataLoss(c, "This cannot be undone. Type %q to continue"); err != nil {
 				return err

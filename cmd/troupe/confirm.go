@@ -26,6 +26,7 @@ var errNoConfirmation = errors.New("aborted: no confirmation received (use --acc
 // confirmDataLoss returns an error unless the operator enters confirmationPhrase. prompt must
 // contain one format verb for the phrase.
 func confirmDataLoss(c *cobra.Command, prompt string) error {
+	cli.NoteCluster(c)
 	fmt.Fprintf(c.OutOrStdout(), "\n%s: ", fmt.Sprintf(prompt, confirmationPhrase))
 
 	in := c.InOrStdin()
@@ -72,7 +73,7 @@ func (a *dataLossApproval) addFlags(c *cobra.Command) {
 func (a *dataLossApproval) confirm(c *cobra.Command, mayLoseData bool, prompt string) (apply bool, err error) {
 	switch {
 	case a.DryRun():
-		return false, nil
+		return false, a.FinishPlan()
 	case a.accepted: // --accept-data-loss also implies --yes.
 	case mayLoseData:
 		err = confirmDataLoss(c, prompt)

@@ -1,6 +1,8 @@
 package main
 
 import (
+	"os"
+	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
@@ -47,6 +49,35 @@ func TestClusterCommandsChangeNothingWithoutApproval(t *testing.T) {
 		if len(s.requests) > 0 || (err == nil) != (wantErr == "") ||
 			err != nil && !strings.Contains(err.Error(), wantErr) {
 			t.Errorf("%s: got requests %v and error %v, want no requests and %q", line, s.requests, err, wantErr)
+		}
+	}
+}
+
+func TestPlansNameTheirCluster(t *testing.T) {
+	t.Setenv("TROUPE_PROFILES", filepath.Join(t.TempDir(), "profiles.yaml"))
+	b, _ := startSecureBroker(t, "")
+	secure := b.Addresses().Kafka[1].Advertised
+	checkLine(t, "profile set p security.protocol=SASL_SSL sasl.mechanism=PLAIN user=root pass=secret "+
+		"enable.ssl.certificate.verification=false brokers="+secure, "")
+	checkLine(t, "topic create orders --profile p", "")
+	file := filepath.Join(t.TempDir(), "cluster.yaml")
+	if err := os.WriteFile(file, []byte("topics: []"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+
+	for _, line := range []string{
+		"topic delete orders", "topic delete orders --dry-run", "acl delete", "apply --prune topics -f " + file,
+	} {
+		if out, _ := runLine(line + " --profile p"); !strings.Contains(out, "cluster: "+secure+"\n") {
+			t.Errorf("%s: got output %q, want it to name %s", line, out, secure)
+		}
+	}
+
+	// runAdmin passes the address of its own server, which must replace the default.
+	adminAddress := regexp.MustCompile(`cluster: 127\.0\.0\.1:\d{5}\b`)
+	for _, line := range []string{"decommission 8", "replace 7 --dry-run", "recover --lost 2,3"} {
+		if out, _ := runAdmin(t, &fakeCluster{}, strings.Fields("cluster "+line)...); !adminAddress.MatchString(out) {
+			t.Errorf("%s: got output %q, want it to name the admin address", line, out)
 		}
 	}
 }

@@ -140,6 +140,9 @@ func (a *applier) run(ctx context.Context, c *cobra.Command, format string, f *f
 		if len(changes) > 0 || out.JSON {
 			err = errors.Join(err, cli.CommandError(out.PrintRows(changes)))
 		}
+		if slices.ContainsFunc(changes, func(c change) bool { return c.Status == "planned" }) {
+			cli.NoteCluster(c)
+		}
 		for _, w := range p.warnings {
 			out.Notef("warning: %s", cli.Sanitize(w))
 		}

@@ -89,6 +89,9 @@ func (s shell) runAndCheck(all ...expect) {
 	s.t.Helper()
 	for _, e := range all {
 		out, errs, code := s.run(e.in, strings.Fields(e.line)...)
+		if e.err == "" && strings.Contains(e.line, "--dry-run") {
+			errs = strings.TrimPrefix(errs, "cluster: "+s.url+"\n")
+		}
 		if out = strings.Join(strings.Fields(out), " "); out != e.out || code != e.code ||
 			!strings.Contains(errs, e.err) || e.err == "" && errs != "" {
 			s.t.Errorf("%s:\n got %d %.500q %.500q\nwant %d %q %q", e.line, code, out, errs, e.code, e.out, e.err)
