@@ -61,7 +61,7 @@ func testTokensOfOtherUsers(s shell) {
 		expect{line: "token create --owner robot --renewer frank"},
 		expect{line: "user delete frank", out: "would be expired", err: "rerun with --yes", code: 1},
 		expect{line: "token list", out: "User:frank User:alice"},
-		expect{line: "user delete frank --yes", out: "expired"},
+		expect{line: "user delete frank --yes", out: "frank deleted"},
 		expect{line: "token expire", err: "--owner", code: 2},
 		expect{line: "token expire --owner frank --yes --format json", out: "[]"},
 		expect{line: "token expire --owner robot", out: "would be expired", err: "rerun with --yes", code: 1},

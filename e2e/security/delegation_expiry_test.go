@@ -131,6 +131,57 @@ func TestDeletedUserCannotCreateToken(t *testing.T) {
 	}
 }
 
+// Deleting the last credential ends the tokens that a user owns or created, even if the caller
+// cannot list tokens.
+func TestDeletingUserDeletesItsTokens(t *testing.T) {
+	s, ctx := startTokenCluster(t), polltest.Context(t)
+	alter := func(deletions []kadm.DeleteSCRAM, upserts []kadm.UpsertSCRAM) {
+		t.Helper()
+		done, err := s.users["nobody"].AlterUserSCRAMs(ctx, deletions, upserts)
+		if err = errors.Join(err, done.Error()); err != nil {
+			t.Fatal(err)
+		}
+		inprocess.AwaitMetadata(t, s.cluster)
+	}
+	set := func(m kadm.ScramMechanism) []kadm.UpsertSCRAM {
+		return []kadm.UpsertSCRAM{{User: "alice", Mechanism: m, Iterations: 4096, Password: "a"}}
+	}
+	create := func(requester string, request kadm.CreateDelegationToken) kadm.DelegationToken {
+		t.Helper()
+		token, err := s.users[requester].CreateDelegationToken(ctx, request)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return token
+	}
+	isValid := func(token kadm.DelegationToken) bool {
+		return logIn(t, s.addrs[0], tokenAuth(token).AsSha256Mechanism()) == nil
+	}
+
+	owned := create("alice", kadm.CreateDelegationToken{})
+	requested := create("alice", kadm.CreateDelegationToken{Owner: &kadm.Principal{Type: "User", Name: "carol"}})
+	renewable := create("bob", kadm.CreateDelegationToken{Renewers: []kadm.Principal{{Type: "User", Name: "alice"}}})
+	alter(nil, set(kadm.ScramSha256))
+	alter([]kadm.DeleteSCRAM{{User: "alice", Mechanism: kadm.ScramSha256}}, set(kadm.ScramSha512))
+	alter(nil, set(kadm.ScramSha256))
+	alter([]kadm.DeleteSCRAM{{User: "alice", Mechanism: kadm.ScramSha512}}, nil)
+	if !isValid(owned) {
+		t.Error("a change of the mechanism ended the user's token")
+	}
+
+	alter([]kadm.DeleteSCRAM{{User: "alice", Mechanism: kadm.ScramSha256}}, nil)
+
+	if isValid(owned) {
+		t.Error("the token that the deleted user owns is still valid")
+	}
+	if isValid(requested) {
+		t.Error("the token that the deleted user created is still valid")
+	}
+	if !isValid(renewable) {
+		t.Error("the token of another user is no longer valid")
+	}
+}
+
 // A wrong clock on the metadata leader affects neither the creation, the use nor the deletion of tokens.
 func TestTokensExpireByClusterTime(t *testing.T) {
 	for _, skew := range []time.Duration{48 * time.Hour, -48 * time.Hour} {

@@ -1,6 +1,7 @@
 package handler
 
 import (
+	"context"
 	"fmt"
 	"maps"
 	"slices"
@@ -105,13 +106,63 @@ func alterUserSCRAMCredentials(c *Call) {
 			clear(changes.errors) // Per-user errors would reveal which users exist.
 			changes.rejectAll(rejected)
 		} else if command := changes.buildCommand(); len(command.Set)+len(command.Delete) > 0 {
-			if err := submitCommand(ctx, c.Cluster, metadata.Command{AlterCredentials: command}); err != nil {
+			if err := c.commitCredentials(ctx, command); err != nil {
 				changes.rejectAll(protocol.Errorf(kerr.TypedErrorForCode(protocol.Code(err)), "%v", err))
 			}
 		}
 
 		c.Respond(changes.buildResponse(request))
 	})
+}
+
+// commitCredentials commits command, and deletes the delegation tokens of the users that it deletes.
+//
+// The tokens go first, because a client cannot repeat the deletion of a user that no longer exists.
+// The second pass finds the tokens that the users created in the meantime.
+func (c *Call) commitCredentials(ctx context.Context, command *metadata.AlterCredentials) error {
+	deleteTokens := func() error {
+		ids := tokensOfDeletedUsers(c.Cluster.Image(), command)
+		if len(ids) == 0 {
+			return nil
+		}
+		return submitCommand(ctx, c.Cluster, metadata.Command{AlterTokens: &metadata.AlterTokens{Delete: ids}})
+	}
+
+	if err := deleteTokens(); err != nil {
+		return err
+	}
+	if err := submitCommand(ctx, c.Cluster, metadata.Command{AlterCredentials: command}); err != nil {
+		return err
+	}
+	return deleteTokens()
+}
+
+// tokensOfDeletedUsers returns the sorted IDs of the tokens whose owner or requester loses its last
+// credential through command. A requester also knows the token's secret.
+func tokensOfDeletedUsers(image *metadata.Image, command *metadata.AlterCredentials) (ids []string) {
+	principal := func(user string) string { return authz.Principal{Type: authz.Anonymous.Type, Name: user}.String() }
+
+	deletedKeys := make(map[metadata.CredentialKey]bool)
+	deletedUsers := make(map[string]bool)
+	for _, key := range command.Delete {
+		deletedKeys[key] = true
+		retains := func(s sasl.Scram) bool {
+			_, exists := image.Credential(s, key.User)
+			return exists && !deletedKeys[metadata.CredentialKey{User: key.User, Mechanism: s}]
+		}
+		deletedUsers[principal(key.User)] = !slices.ContainsFunc(sasl.ScramMechanisms[:], retains)
+	}
+	for _, credential := range command.Set {
+		delete(deletedUsers, principal(credential.User))
+	}
+
+	for id, t := range image.Tokens {
+		if deletedUsers[t.Owner] || deletedUsers[t.Requester] {
+			ids = append(ids, id)
+		}
+	}
+	slices.Sort(ids)
+	return ids
 }
 
 // credentialChanges is a parsed AlterUserSCRAMCredentials request. Each user's changes are applied

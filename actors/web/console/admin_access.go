@@ -216,8 +216,8 @@ func changePassword(ctx context.Context, client *userClient, r *http.Request) (s
 func deleteUserForm(_ context.Context, _ *userClient, r *http.Request) (*adminForm, error) {
 	return &adminForm{
 		Title: "Delete user", Subject: r.FormValue("name"), Back: accessURL, Destructive: true,
-		Help: "This deletes the user's SCRAM credentials and closes its connections. If you are logged in as a " +
-			"Kafka user, it also revokes the user's delegation tokens that you may describe. ACLs remain.",
+		Help: "This deletes the user's SCRAM credentials and delegation tokens, and closes its connections. " +
+			"ACLs remain.",
 		Fields: []formField{confirmNameField},
 	}, nil
 }
@@ -255,7 +255,8 @@ func deleteUser(ctx context.Context, client *userClient, r *http.Request) (strin
 	return accessURL, nil
 }
 
-// revokeUserTokens revokes the tokens of the named user that the client may describe.
+// revokeUserTokens revokes the tokens of the named user that the client may describe. Tokens remain
+// only if an older node handled the user's deletion.
 func revokeUserTokens(ctx context.Context, client *userClient, name string) error {
 	held, _, err := client.UserTokens(ctx, kadm.Principal{Type: "User", Name: name})
 	// An anonymous client receives the second error even if tokens are disabled.

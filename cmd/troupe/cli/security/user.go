@@ -162,8 +162,8 @@ func userDeleteCommand(t *cli.Tool) *cobra.Command {
 		Short:   "Delete users with all their passwords and delegation tokens",
 		Args:    cobra.MinimumNArgs(1),
 		Long: "Delete the users' SCRAM credentials and expire the delegation tokens that they own " +
-			"or created. Only tokens that you may\n" +
-			"describe (describe_tokens) are expired. All nodes close the users' connections.",
+			"or created. The plan lists only the\n" +
+			"tokens that you may describe (describe_tokens). All nodes close the users' connections.",
 		RunE: t.WithSession(func(ctx context.Context, s *cli.Session, args []string) error {
 			users, err := s.Admin.DescribeUserSCRAMs(ctx, args...)
 			if err != nil {
@@ -200,7 +200,7 @@ func userDeleteCommand(t *cli.Tool) *cobra.Command {
 }
 
 // ExpireDeletedUserTokens expires, or plans to expire, the delegation tokens of the successfully
-// deleted users.
+// deleted users. A Troupe node deletes them with the user, but Kafka and older nodes do not.
 func ExpireDeletedUserTokens(
 	ctx context.Context, s *cli.Session, a *cli.Approval, users []cli.Result,
 ) ([]cli.Result, error) {
@@ -224,7 +224,8 @@ func ExpireDeletedUserTokens(
 	case err == nil || errors.Is(err, kerr.DelegationTokenAuthDisabled):
 		return results, nil
 	case errors.Is(err, kerr.DelegationTokenRequestNotAllowed): // Returned even if no tokens exist.
-		s.Notef("delegation tokens, if any, were not expired: authenticate and %s", hint)
+		s.Notef("cannot check for remaining delegation tokens, which Kafka and older nodes retain: "+
+			"authenticate and %s", hint)
 		return nil, nil
 	}
 	return nil, cli.Failf("failed to list delegation tokens (%w): %s", cli.DescribedError(err, ""), hint)
