@@ -1,10 +1,12 @@
 package cli
 
 import (
+	"fmt"
 	"path/filepath"
 	"strings"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
@@ -175,7 +177,7 @@ func TestApplyIfChanged(t *testing.T) {
 		expect{line: line, in: first, err: "already applied"},
 		expectApplied(second),
 		expect{line: line, in: second, err: "nothing to change"},
-		expect{line: line, in: first, out: "2 -> 1"}, // a rollback
+		expect{line: line, in: first + " # rollback", out: "2 -> 1"},
 	)
 }
 
@@ -194,6 +196,40 @@ func TestApplyRevertRequiresNewConfirmation(t *testing.T) {
 		expect{line: line, in: first, out: "planned", err: "reverts to an earlier version", code: 1},
 		expectApplied(second),
 		expect{line: line, in: first + " # confirmed", out: "applied"},
-		expect{line: line, in: second, out: "payments"}, // a revert without risks
+		expect{line: line, in: second, out: "planned", err: "reverts to an earlier version", code: 1}, // without risks
+		expect{line: line, in: second + " # confirmed again", out: "applied"},
 	)
+}
+
+func TestAppliedFilesHaveTheirOwnLimit(t *testing.T) {
+	admin := inprocess.Start(t, troupetest.Nodes(1)).Admin()
+	alter := func(changes ...kadm.AlterConfig) error {
+		altered, err := admin.AlterBrokerConfigs(t.Context(), changes)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return altered[0].Err
+	}
+	entry := func(i int) kadm.AlterConfig {
+		return kadm.AlterConfig{Name: fmt.Sprint("troupe.applied.job.", i), Value: new("true")}
+	}
+
+	const limit = 700
+	var entries []kadm.AlterConfig
+	for i := range limit {
+		entries = append(entries, entry(i))
+	}
+	if err := alter(entries...); err != nil {
+		t.Fatalf("record %d entries: %v", limit, err)
+	}
+
+	if alter(entry(limit)) == nil {
+		t.Error("an entry beyond the limit was accepted")
+	}
+	if err := alter(entry(limit), kadm.AlterConfig{Op: kadm.DeleteConfig, Name: entry(0).Name}); err != nil {
+		t.Errorf("replace an entry: %v", err)
+	}
+	if err := alter(kadm.AlterConfig{Name: "plugin.setting", Value: new("1")}); err != nil {
+		t.Errorf("set another unknown setting: %v", err)
+	}
 }

@@ -355,22 +355,18 @@ const (
 	maxUnknownSettings   = 100 // per node
 	maxUnknownNameBytes  = 249
 	maxUnknownValueBytes = 4096
+
+	// maxAppliedEntries is the separate limit for the records of `troupe apply`. The metadata holds
+	// 1,000 settings, which leaves room for the others and for the records of startup files.
+	maxAppliedEntries = 700
 )
 
 // checkUnknownSettingLimits enforces the limits on the number and size of unknown broker settings.
 func checkUnknownSettingLimits(image *metadata.Image, target configResource, set map[string]*string) *protocol.Error {
-	unknown := make(map[string]bool)
-	for name := range image.NodeConfigs[target.node] {
-		if configdef.Broker(name) == nil {
-			unknown[name] = true
-		}
-	}
-
 	for name, value := range set {
 		if configdef.Broker(name) != nil || value == nil {
 			continue
 		}
-		unknown[name] = true
 		if len(name) > maxUnknownNameBytes || len(*value) > maxUnknownValueBytes {
 			return protocol.Errorf(kerr.InvalidConfig,
 				"unknown setting is too large: the maximum is %d bytes for the name and %d bytes for the value",
@@ -378,11 +374,30 @@ func checkUnknownSettingLimits(image *metadata.Image, target configResource, set
 		}
 	}
 
-	if len(unknown) > maxUnknownSettings {
+	before := image.NodeConfigs[target.node]
+	_, appliedBefore := countUnknownSettings(before)
+	unknown, applied := countUnknownSettings(metadata.MergeConfigs(before, set, false))
+	if applied > max(appliedBefore, maxAppliedEntries) {
+		return protocol.Errorf(kerr.InvalidConfig, "too many records of applied files: the maximum is %d; delete the "+
+			"broker settings %s* of files that are no longer in use", maxAppliedEntries, clusterinfo.AppliedFilePrefix)
+	}
+	if unknown > maxUnknownSettings {
 		return protocol.Errorf(kerr.InvalidConfig, "too many unknown settings: the maximum is %d per broker",
 			maxUnknownSettings)
 	}
 	return nil
+}
+
+// countUnknownSettings returns the number of applied-file records, and of other unknown settings.
+func countUnknownSettings(settings map[string]string) (unknown, applied int) {
+	for name := range settings {
+		if strings.HasPrefix(name, clusterinfo.AppliedFilePrefix) {
+			applied++
+		} else if configdef.Broker(name) == nil {
+			unknown++
+		}
+	}
+	return unknown, applied
 }
 
 // settingLookup returns a setting's definition, or nil if it is unknown, and its current value.

@@ -236,9 +236,11 @@ func (a *applier) missingConfirmation(p *plan) string {
 	if risks := p.risksExcept(a.allow); risks != "" {
 		return a.allowFlag + " " + risks
 	}
-	// Reverting a deployment also restores its old flags, which did not refer to newer resources.
-	if risks := p.risksExcept(nil); risks != "" && p.isUnconfirmedRevert {
-		return "a new confirmation of " + risks + ", because the file reverts to an earlier version; " +
+
+	// A revert can restore revoked access, which looks like any new grant. It also restores the
+	// deployment's old flags, which did not refer to newer resources.
+	if p.isUnconfirmedRevert && len(p.changes()) > 0 {
+		return "a new confirmation, because the file reverts to an earlier version; " +
 			"add a new comment to the file, or set a new apply.revision in the Helm chart"
 	}
 	return ""

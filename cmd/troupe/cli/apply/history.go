@@ -12,26 +12,32 @@ import (
 	"github.com/troupe-mq/troupe/actors/component/clusterinfo"
 )
 
-// historySize is the number of files that a History retains to recognize an outdated file.
-const historySize = 32
+const (
+	// historySize is the number of runs that --if-changed retains to recognize a revert.
+	historySize = 32
+	// maxEntryBytes is the brokers' limit on the name of an unknown setting.
+	maxEntryBytes = 249
+)
 
 var (
 	// StartupHistory contains the files of `troupe server --apply`.
-	StartupHistory = History{Name: "startup", Size: historySize}
-	// ManualHistory contains the files of `troupe apply` in a cluster that has a startup file. It
-	// is separate, so that unrelated files cannot evict a startup file.
-	ManualHistory = History{Name: "startup-manual", Size: historySize}
+	StartupHistory = History{Name: "startup"}
+	// ManualHistory contains the files of `troupe apply` in a cluster that has a startup file. Any
+	// of them can be the file of a node's next start.
+	ManualHistory = History{Name: "startup-manual"}
 )
 
-// History identifies the files that were most recently applied to a cluster. Each file is a
-// cluster-wide broker setting named troupe.applied.NAME.SEQUENCE.DIGESTS. The name contains all
-// data, because brokers hide the values of unknown settings.
+// History identifies the files that were applied to a cluster. Each entry is a cluster-wide broker
+// setting named troupe.applied.NAME.SEQUENCE.DIGESTS. The name contains all data, because
+// brokers hide the values of unknown settings.
 //
 // Automatic runs skip a recorded file, so that they do not restore revoked access. The cluster
 // holds the record, because a record on the local disk would not cover new nodes.
 type History struct {
 	Name string
-	Size int // maximum number of files
+	// Size is the maximum number of files. 0 retains all files, and stores several in each entry,
+	// because the number of settings is limited.
+	Size int
 }
 
 func (h History) prefix() string { return clusterinfo.AppliedFilePrefix + h.Name + "." }
@@ -75,17 +81,25 @@ func (h History) isUnconfirmedRevert(settings map[string]string, v version) bool
 func (h History) Add(settings map[string]string, digests ...string) map[string]*string {
 	changes := map[string]*string{}
 	entries := h.Entries(settings)
+	suffix := "." + strings.Join(digests, ".")
+
+	// Concurrent writers each replace the entry with a longer copy, so no digest is lost.
+	if h.Size == 0 && len(entries) > 0 {
+		if latest := entries[len(entries)-1]; len(latest+suffix) <= maxEntryBytes {
+			return map[string]*string{latest: nil, latest + suffix: new("true")}
+		}
+	}
 
 	var last int
 	for i, name := range entries {
 		_, _ = fmt.Sscanf(name, h.prefix()+"%d", &last) // A malformed name has no sequence number.
-		if len(entries)-i >= h.Size {
+		if h.Size > 0 && len(entries)-i >= h.Size {
 			changes[name] = nil
 		}
 	}
 
 	// The sequence number is padded, because Entries sorts the names as text.
-	changes[fmt.Sprintf("%s%08d.%s", h.prefix(), last+1, strings.Join(digests, "."))] = new("true")
+	changes[fmt.Sprintf("%s%08d%s", h.prefix(), last+1, suffix)] = new("true")
 	return changes
 }
 

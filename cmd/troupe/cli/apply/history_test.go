@@ -57,3 +57,24 @@ func TestHistoryRecognizesReverts(t *testing.T) {
 		}
 	}
 }
+
+func TestStartupHistoriesRetainAllFiles(t *testing.T) {
+	const files = 600
+	digest := func(i int) string { return fmt.Sprintf("%032x", i) }
+
+	for _, h := range []History{StartupHistory, ManualHistory} {
+		var settings map[string]string
+		for i := range files {
+			settings = metadata.MergeConfigs(settings, h.Add(settings, digest(i)), false)
+		}
+
+		for i := range files {
+			if !h.Contains(settings, digest(i)) {
+				t.Fatalf("%s: file %d of %d is no longer recorded", h.Name, i, files)
+			}
+		}
+		if len(settings) > files/6 {
+			t.Errorf("%s: got %d settings, want at most %d", h.Name, len(settings), files/6)
+		}
+	}
+}

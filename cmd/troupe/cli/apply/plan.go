@@ -85,7 +85,7 @@ type plan struct {
 	replaceUncomparable bool
 	// allowMorePartitions accepts topics that have more partitions than the file specifies.
 	allowMorePartitions bool
-	// isUnconfirmedRevert rejects all risks, even if they are allowed.
+	// isUnconfirmedRevert rejects all changes, even if their risks are allowed.
 	isUnconfirmedRevert bool
 
 	// samePasswords contains the users whose passwords need no further comparison.
