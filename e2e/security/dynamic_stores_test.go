@@ -2,17 +2,22 @@ package security
 
 import (
 	"crypto/tls"
+	"encoding/binary"
 	"errors"
 	"fmt"
+	"io"
+	"net"
 	"os"
 	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/troupe-mq/troupe/actors/security/certs"
 	"github.com/troupe-mq/troupe/e2e/internal/inprocess"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 const sslPrefix = "listener.name.ssl.ssl."
@@ -103,6 +108,52 @@ func TestDynamicTruststoreFailsClosed(t *testing.T) {
 	}
 	if err := alterStore(t, c, "truststore.location", "", 1); err != nil || !trusts(old) {
 		t.Errorf("deleting the setting does not restore the static truststore: %v", err)
+	}
+}
+
+func TestRemovingCAClosesItsConnections(t *testing.T) {
+	old, next := newTestCA(t), newTestCA(t)
+	c := inprocess.Start(t, append(old.brokerOptions(), troupetest.Listener("SSL"),
+		troupetest.Setting("ssl.client.auth", "required"))...)
+	if err := alterStore(t, c, "truststore.location", old.file+","+next.file, 1); err != nil {
+		t.Fatal(err)
+	}
+
+	isServed := func(conn net.Conn) bool {
+		request := new(kmsg.RequestFormatter).AppendRequest(nil, kmsg.NewPtrApiVersionsRequest(), 1)
+		var size uint32
+		_, writeErr := conn.Write(request)
+		readErr := binary.Read(conn, binary.BigEndian, &size)
+		_, err := io.CopyN(io.Discard, conn, int64(size))
+		return errors.Join(writeErr, readErr, err) == nil
+	}
+	connect := func(ca *testCA) net.Conn {
+		_, pair := ca.issue(certs.Request{Name: "alice"})
+		conn, err := tls.Dial("tcp", c.ListenerAddresses("SSL")[0], old.clientTLSConfig(pair))
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { conn.Close() })
+		conn.SetDeadline(polltest.Deadline())
+		if !isServed(conn) {
+			t.Fatal("a client of a trusted CA is not served")
+		}
+		return conn
+	}
+	active, idle, trusted := connect(old), connect(old), connect(next)
+
+	if err := alterStore(t, c, "truststore.location", next.file, 1); err != nil {
+		t.Fatal(err)
+	}
+
+	if isServed(active) {
+		t.Fatal("a client of the removed CA is still served")
+	}
+	if _, err := idle.Read(make([]byte, 1)); errors.Is(err, os.ErrDeadlineExceeded) {
+		t.Error("an idle connection of the removed CA remains open")
+	}
+	if !isServed(trusted) {
+		t.Error("a client of the remaining CA was disconnected")
 	}
 }
 

@@ -3,7 +3,7 @@ package server
 import "time"
 
 const (
-	// revocationInterval is the time between scans for connections of deleted users. Access ends
+	// revocationInterval is the time between scans for revoked connections. Access ends
 	// without this delay, because every request and every long poll response is also checked.
 	revocationInterval = time.Second
 	// maxRevocationScans limits the scans that a revoked connection survives while it awaits
@@ -11,10 +11,10 @@ const (
 	maxRevocationScans = 5
 )
 
-// usesSASL reports whether l can have sessions that are revoked.
-func (s *Server) usesSASL(l Listener) bool {
+// canRevoke reports whether l can have sessions that are revoked.
+func (s *Server) canRevoke(l Listener) bool {
 	secured := s.options.Security.Listener(l.Name)
-	return secured != nil && secured.Protocol.SASL()
+	return secured != nil && (secured.Protocol.SASL() || secured.Protocol.TLS())
 }
 
 // watchRevocations calls closeRevoked periodically until the server stops.
@@ -31,7 +31,7 @@ func (s *Server) watchRevocations() {
 	}
 }
 
-// closeRevoked closes the connections whose user or delegation token no longer exists.
+// closeRevoked closes the connections whose user, delegation token or CA no longer exists.
 func (s *Server) closeRevoked() {
 	for _, c := range s.openConns() {
 		err := c.state.Session.CheckRevoked()

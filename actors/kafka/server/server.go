@@ -279,7 +279,7 @@ func (s *Server) Start() {
 	for i, l := range s.listeners {
 		s.startGoroutine(&s.running, func() { s.accept(s.options.Listeners[i].Name, l) })
 	}
-	if slices.ContainsFunc(s.options.Listeners, s.usesSASL) {
+	if slices.ContainsFunc(s.options.Listeners, s.canRevoke) {
 		s.startGoroutine(&s.running, s.watchRevocations)
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/troupe-mq/troupe/actors/security/authz"
+	"github.com/troupe-mq/troupe/actors/security/certs"
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/protocol/sasl"
 )
@@ -38,6 +39,8 @@ type Session struct {
 
 	account     atomic.Pointer[accountCheck] // of the latest login; nil without SASL authentication
 	nextAccount *accountCheck                // set by the current exchange
+
+	trust atomic.Pointer[certs.ClientTrust] // nil without a client certificate
 }
 
 // NewSession creates the session of a connection. Closing closed interrupts its blocking calls.
@@ -118,6 +121,7 @@ func (s *Session) ExpectsRawToken() bool { return s.raw && s.exchange != nil }
 // OnTLSHandshake handles a completed TLS handshake. Without SASL, it derives the principal from the
 // client certificate. A client without a certificate stays anonymous.
 func (s *Session) OnTLSHandshake(c tls.ConnectionState) error {
+	s.trust.Store(certs.NewClientTrust(s.listener.TLS, c))
 	if s.listener.Protocol.SASL() {
 		return nil
 	}

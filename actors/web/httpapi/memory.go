@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/troupe-mq/troupe/actors/internal/reqmem"
+	"github.com/troupe-mq/troupe/actors/security/certs"
 	"github.com/troupe-mq/troupe/actors/security/preauth"
 	"github.com/troupe-mq/troupe/actors/web/internal/httplimit"
 	"github.com/troupe-mq/troupe/protocol/fairshare"
@@ -30,6 +31,7 @@ type meteredConn struct {
 
 	login     context.Context      // has the connection's account, and ends when it closes
 	tlsState  *tls.ConnectionState // set by the first Read
+	trust     *certs.ClientTrust   // set with tlsState; nil without a client certificate
 	inHandler atomic.Bool          // the headers of the current request are complete
 	isReused  bool                 // the first request has ended; accessed only by the serving goroutine
 }
@@ -89,6 +91,7 @@ func (c *meteredConn) handshake(encrypted *tls.Conn) bool {
 	if err == nil {
 		c.raw.listener.limiter.Advance(c.raw)
 		c.tlsState = new(encrypted.ConnectionState())
+		c.trust = certs.NewClientTrust(c.raw.listener.tls, *c.tlsState)
 		return c.SetReadDeadline(time.Now().Add(handshakeStepTimeout)) == nil
 	}
 
@@ -114,6 +117,12 @@ func releaseWhenIdle(conn net.Conn, state http.ConnState) {
 func chargeRequests(next http.Handler, budget *reqmem.Budget) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		c := connOf(r)
+
+		// After an error response, a client that has a new certificate would keep the connection.
+		if err := c.trust.Check(); err != nil {
+			_ = c.raw.Close()
+			return
+		}
 		c.inHandler.Store(true)
 
 		// If every request were protected, a client could retain the protection forever.
