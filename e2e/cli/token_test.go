@@ -58,6 +58,7 @@ func testTokensOfOtherUsers(s shell) {
 	s.checkCommands(
 		expect{line: "user set-password frank", in: "secret\n"},
 		expect{line: "token create --owner frank"},
+		expect{line: "user set-password frank", in: "other\n", err: "to end them, run `troupe user delete"},
 		expect{line: "token create --owner robot --renewer frank"},
 		expect{line: "user delete frank", out: "would be expired", err: "rerun with --yes", code: 1},
 		expect{line: "token list", out: "User:frank User:alice"},

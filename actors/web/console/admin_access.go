@@ -196,7 +196,8 @@ func setPassword(
 func changePasswordForm(_ context.Context, _ *userClient, r *http.Request) (*adminForm, error) {
 	return &adminForm{
 		Title: "Change password", Subject: r.FormValue("name"), Back: accessURL, Destructive: true,
-		Help: "The new password applies to all of the user's SCRAM mechanisms.",
+		Help: "The new password applies to all of the user's SCRAM mechanisms. Open connections and delegation " +
+			"tokens remain: to end them, delete the user and create it again.",
 		Fields: []formField{
 			passwordField, repeatPasswordField, confirmCheckbox("I understand that the old password becomes invalid"),
 		},

@@ -51,6 +51,9 @@ func (p *plan) diffUsers(ctx context.Context) error {
 		}
 		delete(current, u.Name)
 	}
+	if slices.ContainsFunc(compared, func(c comparison) bool { return len(c[credentialDifferent]) > 0 }) {
+		p.warnf("%s", security.OpenConnectionsNote)
+	}
 	for _, at := range []phase{phaseAdd, phaseOwnPassword} {
 		for _, b := range updates[at] {
 			p.addSecurityStep(at, b.changes, func(ctx context.Context) error { return p.setCredentials(ctx, b.items) })

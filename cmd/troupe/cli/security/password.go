@@ -12,6 +12,10 @@ import (
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
 )
 
+// OpenConnectionsNote explains the limit of a password change.
+const OpenConnectionsNote = "open connections and delegation tokens outlive a password change: to end them, " +
+	"run `troupe user delete NAME --yes` and create the user again"
+
 // passwordChange sets a user's SCRAM password.
 type passwordChange struct {
 	upsert          kadm.UpsertSCRAM
@@ -28,11 +32,12 @@ func (p passwordChange) run(ctx context.Context, s *cli.Session, a cli.Approval)
 	}
 
 	old := users[p.upsert.User].CredInfos
-	if len(old) == 0 {
+	isNew := len(old) == 0
+	if isNew {
 		a.AutoApprove()
 	}
 	if a.PlanOnly() {
-		plan := cli.IfElse(len(old) == 0, "would be created", "already exists; the password would be replaced")
+		plan := cli.IfElse(isNew, "would be created", "already exists; the password would be replaced")
 		return errors.Join(s.PrintResults([]cli.Result{{Name: p.upsert.User, Result: plan}}), a.FinishPlan())
 	}
 
@@ -50,6 +55,9 @@ func (p passwordChange) run(ctx context.Context, s *cli.Session, a cli.Approval)
 	}
 	if err != nil {
 		return err
+	}
+	if !isNew && results.Ok() {
+		s.Notef("%s", OpenConnectionsNote)
 	}
 	return s.PrintResults(userResults(results, "password set"))
 }
