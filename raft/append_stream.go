@@ -404,7 +404,7 @@ func (r *Replica) submittedEntries(lo, maxBytes uint64) ([]*raftpb.Entry, error)
 		return r.log.entriesForBacklog(lo, maxBytes)
 	}
 
-	for _, w := range r.inflight {
+	for _, w := range r.inflight[r.exposed:] {
 		if n := len(w.entries); n > 0 && lo <= w.entries[n-1].GetIndex() {
 			return limitSize(w.entries[lo-w.entries[0].GetIndex():], maxBytes), nil
 		}

@@ -19,6 +19,11 @@ const checkpointBytesPerEntry = 2 << 10
 // checkpoint. A checkpoint contains the full state, so the interval grows with the state size to
 // bound write amplification.
 func (r *Replica) checkpointDue() bool {
+	// A leader continues to apply entries while its disk hangs, and checkpoints would pile up in memory.
+	if r.pendingCheckpoints > 0 {
+		return false
+	}
+
 	size := uint64(len(r.log.snap.Machine))
 	return r.bytesSinceCheckpoint >= max(r.limits.CheckpointBytes, size) ||
 		r.entriesSinceCheckpoint >= max(r.limits.CheckpointCount, size/checkpointBytesPerEntry)
@@ -36,6 +41,7 @@ func (r *Replica) attachCheckpoint(w *pendingWrite) error {
 		Conf:     proto.Clone(r.conf).(*raftpb.ConfState),
 		Machine:  r.machine.Snapshot(),
 	}
+	r.pendingCheckpoints++
 	if r.reclaimPending {
 		sizeDelay := uint64(len(w.checkpoint.Machine) / checkpointBytesPerTick)
 		r.nextReclaimTick = r.tracker.now + reclaimIntervalTicks + sizeDelay
@@ -132,7 +138,7 @@ func (r *Replica) reclaimableIndex() uint64 {
 	}
 
 	if m, ok := r.machine.(Reclaimer); ok {
-		return min(m.Reclaimable(), r.applied.Index)
+		return min(m.Reclaimable(), r.applied.Index, r.lastWritten())
 	}
 	return 0
 }

@@ -8,8 +8,9 @@
 //	Replica        one member of a Raft group; not safe for concurrent use
 //	Effects        messages, writes and results that the owner must process
 //	Machine        the replicated state machine (packages partition and metadata)
-//	durableLog     the raft.Storage implementation; durable entries only
+//	durableLog     the raft.Storage implementation; durable entries, and those of exposed writes
 //	pendingWrite   a submitted write that is not yet reported durable
+//	exposed write  a leader's pendingWrite that is committed, so that its entries can be applied
 //	appendStream   a leader's record of what it has sent to one follower
 //	backlog        the entries or the snapshot offer that a follower needs and that wait for bandwidth
 //	checkpoint     state machine state at an index, used for restarts and snapshots
@@ -42,8 +43,8 @@
 //   - Append responses and votes are held in pendingWrite.responses until the write they depend on
 //     is durable. Entries and hard state are written atomically.
 //   - Machine.Append is called once for every entry written at an index, and Machine.Apply once per
-//     index, in order. Only committed, locally durable entries are applied, unless a snapshot is
-//     being restored.
+//     index, in order. Only committed entries are applied. They are also locally durable, unless
+//     their write is exposed or a snapshot is being restored.
 //   - With Config.SyncCommit, the applied index never exceeds the durable commit index. Otherwise,
 //     a change to only the commit index is not synced. After a crash it is relearned from the
 //     leader or, if no leader can be elected, from a commit hint.
@@ -65,6 +66,7 @@
 //   - log download: chunk.go, download.go, source.go, log_pin.go
 //   - membership changes: members.go, reconfigure.go
 //   - leadership: leader_transfer.go, election.go (slow disks)
+//   - a leader whose disk lags: unwritten.go
 //   - idle heartbeats and Kafka's ISR: idle.go, insync.go, lag.go
 //   - commit index propagation: deferred_commit.go, commit_hint.go
 //   - forced recovery without quorum: force.go

@@ -118,7 +118,8 @@ func (r *Replica) ClassifyMembers() {
 
 	t.caughtUp = selectMembers(t.caughtUp, members, isCaughtUp)
 	t.inSync = selectMembers(t.inSync, members, func(p Progress) bool {
-		return isCaughtUp(p) || r.toleratesLag(p)
+		isVotingLeader := p.Replica == r.id && !p.Learner // Clients expect it in the ISR, even if its disk lags.
+		return isVotingLeader || isCaughtUp(p) || r.toleratesLag(p)
 	})
 	t.nearCommit = selectMembers(t.nearCommit, members, func(p Progress) bool {
 		return r.isReadable(p, commit)
@@ -195,7 +196,7 @@ func selectMembers(previous []storage.ReplicaID, members []Progress, include fun
 }
 
 // CaughtUp returns the recently active voters that had all entries committed before the last heartbeat
-// interval, including the leader. The result is sorted by ID and must not be modified.
+// interval. It omits a leader whose disk lags. The result is sorted by ID and must not be modified.
 func (r *Replica) CaughtUp() []storage.ReplicaID { return r.tracker.caughtUp }
 
 // InSync returns Kafka's ISR: the caught-up voters and those within the allowed lag. A member can lack
@@ -220,13 +221,11 @@ func (r *Replica) DurableCopies(index uint64) int {
 	return copies
 }
 
-// hasRecentCommits reports whether a member is active and has all entries that were committed at the
-// last ClassifyMembers.
+// hasRecentCommits reports whether a member is active and has synced all entries that were committed
+// at the last ClassifyMembers.
 func (r *Replica) hasRecentCommits(id storage.ReplicaID, match uint64) bool {
-	if id == r.id {
-		return true
-	}
-	return r.isRecentlyActive(id) && match >= r.tracker.commit
+	isActive := id == r.id || r.isRecentlyActive(id)
+	return isActive && match >= r.tracker.commit
 }
 
 // isRecentlyActive reports whether the member's last message, or the start of this leadership, is

@@ -21,6 +21,12 @@ func (r *Replica) Ready() (Effects, error) {
 		if err := r.drainReady(&fx); err != nil {
 			return fx, err
 		}
+		if err := r.exposeCommittedWrites(); err != nil {
+			return fx, err
+		}
+		if r.hasReady() {
+			continue
+		}
 		if !r.hasDeferredMessages() && r.timeoutNow.Message == nil && !r.IsTransferring() {
 			break // no deferred messages or transfers remain
 		}
@@ -484,9 +490,16 @@ func (r *Replica) Written() error {
 		r.restored = w.snapshot.Index
 		r.updateReclaimPending()
 	}
-	r.log.onAppended(w.entries)
+	if r.exposed > 0 {
+		r.exposed--
+		r.unwritten.Release(w.entries)
+		r.updateReclaimPending()
+	} else {
+		r.log.onAppended(w.entries)
+	}
 	if w.checkpoint != nil {
 		r.log.snap = w.checkpoint
+		r.pendingCheckpoints--
 	}
 	r.log.onCompacted(w.start)
 
@@ -505,7 +518,8 @@ func (r *Replica) Written() error {
 // timeouts, because an outlier does not predict the next write.
 func (r *Replica) LastWriteTicks() int { return r.lastWriteTicks }
 
-// DurableTerm returns the term of the last durable entry.
+// DurableTerm returns the term of the last durable entry, or a term in which this replica was the
+// leader.
 func (r *Replica) DurableTerm() uint64 { return r.log.last.Term }
 
 // Durable reports whether all submitted writes are durable.

@@ -9,12 +9,12 @@ import "github.com/troupe-mq/troupe/storage"
 
 // CommittedOnDisk returns the index up to which the store contains the committed log. It can be
 // lower than the commit index, because the write that replaces a conflicting entry can be in
-// flight. It never decreases.
+// flight, and lower than a leader's applied index. It never decreases.
 func (r *Replica) CommittedOnDisk() uint64 {
 	if r.Restoring() {
 		return r.durableCommit
 	}
-	return max(r.durableCommit, r.applied.Index)
+	return max(r.durableCommit, min(r.applied.Index, r.lastWritten()))
 }
 
 // LearnTerm records the term of a committed entry. A trim needs the term of its new log start,

@@ -26,16 +26,18 @@ type Replica struct {
 	node    guardedNode
 	machine Machine
 
-	// log is the durable log, which excludes in-flight writes. The submitted log (state, last,
-	// inflight) includes them, and equals the etcd/raft log after Ready. See the package
-	// documentation.
+	// log is the durable log, which excludes in-flight writes unless they are exposed. The submitted
+	// log (state, last, inflight) includes all of them, and equals the etcd/raft log after Ready. See
+	// the package documentation.
 	//
-	// Use log only for etcd/raft, for applied entries (which are durable unless Restoring) and for
-	// durability checks. It cannot show whether the replica has an entry, because a truncation may
-	// be in flight. Use termOf or etcd/raft (see applyCommitHint) for that.
+	// Use log only for etcd/raft and for applied entries (which it has unless Restoring), and
+	// lastWritten for durability checks. log cannot show whether the replica has an entry, because a
+	// truncation may be in flight. Use termOf or etcd/raft (see applyCommitHint) for that.
 	log *durableLog
 	// inflight contains the submitted writes not yet reported durable, oldest first.
 	inflight       []pendingWrite
+	exposed        int           // length of the prefix of inflight that is exposed; see unwritten.go
+	unwritten      Unwritten     // see Config
 	lastWriteTicks int           // see LastWriteTicks
 	state          storage.State // as of the last submitted write
 	last           uint64        // last index of the submitted log
@@ -78,18 +80,19 @@ type Replica struct {
 
 	bytesSinceCheckpoint, entriesSinceCheckpoint uint64 // applied since the last checkpoint
 
-	elections        uint64
-	electionAttempts int    // campaigns since a leader was last known
-	lastConfirmID    uint64 // see ConfirmLeadership
-	tracker          followerTracker
-	reconfig         reconfiguration
-	transfer         leaderTransfer
-	resigned         resignation
-	timeoutNow       pendingTimeoutNow
-	membersChanged   bool   // the members changed since the last checkpoint
-	reclaimPending   bool   // the log start can advance
-	discardIndex     uint64 // see DiscardThrough
-	nextReclaimTick  uint64 // earliest tick for a reclaiming checkpoint
+	elections          uint64
+	electionAttempts   int    // campaigns since a leader was last known
+	lastConfirmID      uint64 // see ConfirmLeadership
+	tracker            followerTracker
+	reconfig           reconfiguration
+	transfer           leaderTransfer
+	resigned           resignation
+	timeoutNow         pendingTimeoutNow
+	membersChanged     bool   // the members changed since the last checkpoint
+	reclaimPending     bool   // the log start can advance
+	discardIndex       uint64 // see DiscardThrough
+	pendingCheckpoints int    // local checkpoints in inflight
+	nextReclaimTick    uint64 // earliest tick for a reclaiming checkpoint
 }
 
 // Open creates a replica from persisted state and replays the entries after its checkpoint.
@@ -110,6 +113,7 @@ func Open(c Config) (*Replica, error) {
 		applied:     c.Checkpoint.Position,
 		last:        c.Checkpoint.Index,
 		syncCommit:  c.SyncCommit,
+		unwritten:   c.Unwritten,
 		hasReaders:  c.HasReaders,
 		borrowCache: c.BorrowCache,
 		peerHealth:  c.PeerHealth,
@@ -421,7 +425,7 @@ func (r *Replica) ReportSnapshot(to storage.ReplicaID, ok bool) {
 
 // Restoring reports whether a restored snapshot is not yet durable or not yet reported by Ready.
 func (r *Replica) Restoring() bool {
-	for i := range r.inflight {
+	for i := r.exposed; i < len(r.inflight); i++ { // An exposed write has no snapshot.
 		if r.inflight[i].snapshot != nil {
 			return true
 		}

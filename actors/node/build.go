@@ -400,6 +400,7 @@ func (b *builder) initManagers() (err error) {
 		Replica: replica.Options{
 			Downloads:     &replica.DownloadBudget{Bytes: memshare.Bulk.Of(b.config.Memory)},
 			FollowerCache: &replica.CacheBudget{Bytes: memshare.FollowerCache.Of(b.config.Memory)},
+			Unwritten:     &replica.CacheBudget{Bytes: b.config.maxUnwrittenBytes()},
 			Limits:        b.raftLimits(),
 			Stages:        &b.stages,
 			Producers:     b.producers,

@@ -1,6 +1,8 @@
 package node
 
 import (
+	"cmp"
+
 	"github.com/troupe-mq/troupe/actors/monitoring/inflight"
 	"github.com/troupe-mq/troupe/actors/replica"
 	"github.com/troupe-mq/troupe/actors/replica/logreader"
@@ -103,6 +105,13 @@ func (svc *services) requestBytes() int64 {
 // quorum would buffer entries without bound.
 func (b *builder) IsWriteBacklogFull() bool {
 	return b.config.Memory > 0 && b.writer.UnwrittenBytes() > memshare.PendingWrites.Of(b.config.Memory)
+}
+
+// maxUnwrittenBytes limits the entries that leaders acknowledge before their own disk has them. They
+// count as pending writes, and leave half of that budget to the followers.
+func (c *Config) maxUnwrittenBytes() int64 {
+	const withoutMemoryLimit = 64 << 20
+	return cmp.Or(memshare.PendingWrites.Of(c.Memory)/2, withoutMemoryLimit)
 }
 
 // IsWriteBacklogOverrun reports whether unwritten entries exceed their budget by half. That margin

@@ -147,6 +147,7 @@ type Actor struct {
 	throttle  Throttle // may be nil
 	download  downloadShare
 	cacheLoan cacheLoan
+	unwritten *unwrittenStore // nil for the metadata
 	fatalErr  error
 
 	links          Links
@@ -519,7 +520,7 @@ func (a *Actor) quarantine(err error) {
 	a.owesFirstEntry.Store(false)
 	a.elections.release(a.ref)
 	a.releaseBacklogPermits()
-	a.replica.DropCache()
+	a.returnMemory()
 	a.announceStepDown()
 	a.updateStalled()
 
@@ -536,6 +537,14 @@ func (a *Actor) quarantine(err error) {
 	a.releaseCheckpointWaiters()
 	a.publishStatus()
 	a.node.Quarantine(a.ref.RaftGroup, a.ref.Replica, err)
+}
+
+// returnMemory returns the node's shared memory after the last call of Ready.
+func (a *Actor) returnMemory() {
+	a.replica.DropCache()
+	if a.unwritten != nil {
+		a.unwritten.returnLoan()
+	}
 }
 
 func (a *Actor) rejectMessages(messages []any) {
@@ -579,7 +588,7 @@ func (a *Actor) Stopped() {
 	a.elections.release(a.ref)
 	a.releaseBacklogPermits()
 	a.download.update(false)
-	a.replica.DropCache()
+	a.returnMemory()
 	a.announceStepDown()
 	a.handler.onStopped()
 

@@ -292,7 +292,8 @@ func (a *Actor) isPublishedISRCurrent(heartbeats []raft.IdleHeartbeat) bool {
 	}
 
 	// The ISR includes the caught-up voters, so its size excludes an absent member from both sets.
-	return len(a.replica.InSync()) == presentVoters && len(readable) == presentPeers
+	isLeaderCaughtUp := slices.Contains(a.replica.CaughtUp(), a.ref.Replica)
+	return isLeaderCaughtUp && len(a.replica.InSync()) == presentVoters && len(readable) == presentPeers
 }
 
 // heartbeatEncoder encodes messages consecutively into a buffer, allocating only when it is full.

@@ -1,6 +1,10 @@
 package replica
 
-import "github.com/troupe-mq/troupe/actors/monitoring/latency"
+import (
+	"cmp"
+
+	"github.com/troupe-mq/troupe/actors/monitoring/latency"
+)
 
 // latencyTracker measures the latency of each stage of a leader's proposals. It is owned by the
 // actor. Stage latencies are not recorded if stages is nil.
@@ -76,8 +80,9 @@ func (t *latencyTracker) onWriteDurable() (writeKind, latency.Timestamp) {
 // onApplied records the latency of all proposals through index.
 func (t *latencyTracker) onApplied(index uint64) {
 	for len(t.proposals) > 0 && t.proposals[0].last <= index {
-		if p := t.proposals[0]; t.stages != nil && p.durableAt != 0 {
-			t.stages.Replicate.Record(p.durableAt.NanosUntil(t.batchStart))
+		if p := t.proposals[0]; t.stages != nil {
+			// The followers can commit a proposal before it is durable here.
+			t.stages.Replicate.Record(cmp.Or(p.durableAt, t.batchStart).NanosUntil(t.batchStart))
 			t.stages.Apply.Record(t.batchStart.NanosUntil(latency.Now()))
 		}
 		if t.metrics != nil {

@@ -69,6 +69,9 @@ type Options struct {
 	Downloads *DownloadBudget
 	// FollowerCache is shared by all replicas on the node; nil lends no memory.
 	FollowerCache *CacheBudget
+	// Unwritten is shared by all partitions on the node. It limits the entries that leaders apply before
+	// their disk has them; nil permits none.
+	Unwritten *CacheBudget
 
 	Topic     string           // topic to which Producers charges this replica
 	Producers *ProducerLimiter // shared by all replicas on the node; nil means unlimited
@@ -142,6 +145,9 @@ func openActor(
 
 		a.cacheLoan.budget = o.FollowerCache
 		config.BorrowCache = a.cacheLoan.resize
+	}
+	if s, ok := o.Store.(*unwrittenStore); ok {
+		a.unwritten, config.Unwritten = s, s
 	}
 
 	r, err := raft.Open(config)

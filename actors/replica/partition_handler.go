@@ -378,6 +378,7 @@ func (p *partitionHandler) fillView(v *View, first uint64) {
 
 // OpenPartition opens a partition's replica on this node.
 func OpenPartition(o Options, spawn Spawner) (*Ref, error) {
+	o.Store = &unwrittenStore{Store: o.Store, loan: cacheLoan{budget: o.Unwritten}}
 	machine := partition.New(partition.Limits{})
 	timings := &latencyTracker{stages: o.Stages, metrics: o.Metrics}
 	traces := newEntryTracer(o)

@@ -27,7 +27,7 @@ type entryTracer struct {
 	raftGroup storage.RaftGroupID
 	replica   storage.ReplicaID
 	staged    []tracedBatch // in the current mailbox batch
-	entries   []tracedEntry // appended but not applied, by index
+	entries   []tracedEntry // appended, and not both applied and durable, by index
 	// committed holds the most recently committed traced ranges, for linking fetch spans.
 	committed []tracing.TracedRange
 }
@@ -49,7 +49,12 @@ type tracedEntry struct {
 	submitted   latency.Timestamp // to storage
 	times       *groupcommit.Timing
 	recorded    bool // the durability spans were recorded
+	applied     bool
 }
+
+// isComplete reports whether all spans of the entry were recorded. A leader can apply an entry before
+// it is durable.
+func (e tracedEntry) isComplete() bool { return e.applied && (e.recorded || e.times == nil) }
 
 // Tracing limits. Excess entries are not traced, and only the most recent committed ranges are
 // retained.
@@ -245,13 +250,18 @@ func (t *entryTracer) onWriteDurable() {
 		t.recordChildSpan(entry, "append", entry.submitted, at.Begin)
 		t.recordChildSpan(entry, "sync", at.Begin, at.Durable)
 	}
+	t.entries = slices.DeleteFunc(t.entries, tracedEntry.isComplete)
 }
 
 // onApplied records the commit and apply spans of entries through index.
 func (t *entryTracer) onApplied(index uint64, batchStart latency.Timestamp) {
-	n := 0
-	for ; n < len(t.entries) && t.entries[n].index <= index; n++ {
+	for n := 0; n < len(t.entries) && t.entries[n].index <= index; n++ {
 		entry := &t.entries[n]
+		if entry.applied {
+			continue
+		}
+
+		entry.applied = true
 		now := latency.Now()
 		if entry.traced == nil {
 			span := tracing.Context{Trace: entry.span.Trace, Span: tracing.NewSpanID()}
@@ -264,9 +274,7 @@ func (t *entryTracer) onApplied(index uint64, batchStart latency.Timestamp) {
 		t.addCommittedRange(tracing.TracedRange{Base: entry.base, Next: entry.next, Context: entry.traced.Context})
 	}
 
-	if n > 0 {
-		t.entries = slices.Delete(t.entries, 0, n)
-	}
+	t.entries = slices.DeleteFunc(t.entries, tracedEntry.isComplete)
 }
 
 // addCommittedRange adds a traced range. It copies the slice, which published views share.

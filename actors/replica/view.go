@@ -36,8 +36,8 @@ type View struct {
 	Conf   *raftpb.ConfState // membership as of the last applied entry; read-only
 
 	// InSync is the ISR, whose members can lag by replica.lag.time.max.ms. A decision that relies on a
-	// voter's data must use CaughtUp, the subset that lags by at most a heartbeat. Both are nil on
-	// non-leaders.
+	// voter's data must use CaughtUp, the subset whose disks lag by at most a heartbeat, which may
+	// omit the leader. Both are nil on non-leaders.
 	InSync   []storage.ReplicaID
 	CaughtUp []storage.ReplicaID
 	// Readers lists the other voters and learners that are sufficiently caught up to serve reads.

@@ -27,6 +27,7 @@ const (
 	faultHold
 	faultSlowLinks
 	faultDamage
+	faultPausedDisk
 )
 
 // losesDurableData reports whether the fault can destroy acknowledged data on a disk.

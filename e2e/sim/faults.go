@@ -137,6 +137,8 @@ func (sim *simulation) newSimpleFault(t faultType, n metadata.NodeID, duration t
 		return corruptionFault(sim, duration)
 	case faultDamage:
 		return damageFault(sim, duration)
+	case faultPausedDisk:
+		return pausedDiskFault(sim, n, duration)
 	case faultCrashLoop:
 		return crashLoopFault(sim, duration)
 	case faultMisconfiguredNode:

@@ -241,6 +241,7 @@ func (sim *simulation) heal() {
 	for _, id := range sim.NodeIDs {
 		m := sim.Machines[id]
 		m.Disk.Slow = false
+		m.Disk.Hung = false
 		m.Disk.CrashOnWrite = false
 		m.Disk.SetFull(false)
 		if m.Process != nil {

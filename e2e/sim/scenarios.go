@@ -215,6 +215,7 @@ var Scenarios = []Scenario{
 		Name: "combined-schemas", Description: "the combined scenario with a schema for every record",
 		minNodes: 1, maxNodes: 3, run: combined.RunWithSchemas, actors: combined.SchemaActorNames(),
 	},
+	pausedDiskScenario,
 }
 
 // repeatWorkload returns n identical workloads with distinct names.
@@ -232,7 +233,7 @@ const lowMemoryBytes = 4 << 20
 // Scenarios ends with the newer scenarios, followed by those that must be requested by name. One in
 // newerScenarioOneIn seeds selects a newer scenario; other seeds retain their original scenario.
 const (
-	explicitOnlyScenarios = 14
+	explicitOnlyScenarios = 15
 	newerScenarios        = 4
 	newerScenarioOneIn    = 4
 )

@@ -25,7 +25,7 @@ type Mutant struct {
 // All lists every mutant.
 var All = slices.Concat(replicationMutants, partitionMutants, groupMutants, shareMutants, transactionMutants,
 	livenessMutants, tieringMutants, combinedMutants, registryMutants, moveMutants, agingMutants,
-	flowControlMutants, repairMutants)
+	flowControlMutants, repairMutants, unwrittenMutants)
 
 // Trials lists every mutant once for each scenario that must detect it.
 var Trials = slices.Concat(All, agingTrials)

@@ -215,6 +215,8 @@ func (w *World) checkAfterBatch(m *mailbox) {
 		m.observed.ref = a.Ref()
 	}
 
+	w.checkCommittedOnDisk(m.process, m.observed.ref)
+
 	v := m.observed.ref.View()
 	if v == m.observed.view {
 		return
@@ -348,7 +350,7 @@ func (w *World) checkCommittedEntries(m *mailbox, v *replica.View) {
 
 	history := w.Checks.RaftGroup(v.RaftGroup)
 	for i := first; i <= last; i++ {
-		entry, ok := store.EntryInfo(memory.Live, v.Replica, i)
+		entry, ok := appliedEntry(store, v, i)
 		if !ok {
 			continue // compacted or covered by a snapshot
 		}

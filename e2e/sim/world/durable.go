@@ -1,6 +1,7 @@
 package world
 
 import (
+	"hash/crc32"
 	"slices"
 
 	"go.etcd.io/raft/v3/raftpb"
@@ -74,7 +75,7 @@ func (w *World) CheckDurableCopies(p *Process, group storage.RaftGroupID, offset
 
 	// The record is near the end of the log, unless the request was a late duplicate.
 	for index := leader.View().Applied(); ; index-- {
-		entry, retained := p.Machine.Disk.Store.EntryInfo(memory.Live, leader.Replica, index)
+		entry, retained := appliedEntry(p.Machine.Disk.Store, leader.View(), index)
 		if !retained {
 			return
 		}
@@ -88,6 +89,31 @@ func (w *World) CheckDurableCopies(p *Process, group storage.RaftGroupID, offset
 				p.Name(), offset, group, holders, want)
 		}
 		return
+	}
+}
+
+// appliedEntry returns an entry that a replica has applied. It can be unwritten, if the replica has
+// applied it as the leader.
+func appliedEntry(store *memory.Store, v *replica.View, index uint64) (memory.EntryInfo, bool) {
+	state, isStored := store.State(memory.Live, v.Replica)
+	if !isStored || index <= state.Last.Index || v.RaftGroup == metadata.MetaRaftGroup {
+		return store.EntryInfo(memory.Live, v.Replica, index)
+	}
+
+	entries, err := v.Source().Store.Entries(v.Replica, index, index+1, 0)
+	if err != nil {
+		return memory.EntryInfo{}, false
+	}
+	e := entries[0]
+	return memory.EntryInfo{Term: e.GetTerm(), Type: int32(e.GetType()), CRC: crc32.ChecksumIEEE(e.Data), Data: e.Data}, true
+}
+
+// checkCommittedOnDisk verifies that a replica has synced the entries that it offers to repairs.
+func (w *World) checkCommittedOnDisk(p *Process, ref *replica.Ref) {
+	state, isStored := p.Machine.Disk.Store.State(memory.Durable, ref.Replica)
+	if isStored && ref.CommittedOnDisk() > state.Last.Index && !w.HasLostState(ref.Replica) {
+		w.ReportViolation(DurableBeforeAck, "%s: replica %d reports entry %d as stored, but its durable log ends at %d",
+			p.Name(), ref.Replica, ref.CommittedOnDisk(), state.Last.Index)
 	}
 }
 

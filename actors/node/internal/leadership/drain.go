@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/troupe-mq/troupe/actors/replica"
+	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
 )
 
@@ -159,10 +160,11 @@ func (t *transferTracker) recordCompleted(now time.Time, isDone func(storage.Raf
 
 // transferableLeaders returns the local leaders that have a caught-up follower.
 func (mgr *Manager) transferableLeaders() []*replica.Ref {
+	isPeer := func(n metadata.NodeID) bool { return n != mgr.nodeCtx.ID }
 	var led []*replica.Ref
 	mgr.replicas.Each(func(r *replica.Ref) {
 		v := r.View()
-		if v.Role == replica.Leader && len(mgr.LiveNodesOf(r.RaftGroup, v.CaughtUp)) > 1 {
+		if v.Role == replica.Leader && slices.ContainsFunc(mgr.LiveNodesOf(r.RaftGroup, v.CaughtUp), isPeer) {
 			led = append(led, r)
 		}
 	})

@@ -26,7 +26,10 @@ func (mgr *Manager) readForRepair(p *raft.ChunkRequest, maxBytes uint64) *raft.C
 		last = mgr.committedOnDisk(p.RaftGroup, r)
 	}
 	if last < p.Next {
-		if state, err := State(mgr.Disk, r); err == nil && state.Last.Index < p.Next {
+		// A leader can have applied entries that its disk lacks.
+		ref := mgr.runningReplica(p.RaftGroup, r)
+		isApplied := ref != nil && ref.View().Applied() >= p.Next
+		if state, err := State(mgr.Disk, r); err == nil && state.Last.Index < p.Next && !isApplied {
 			c.First = p.Upto + 1
 		}
 		return c
