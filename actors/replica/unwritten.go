@@ -90,7 +90,7 @@ func (s *unwrittenStore) readUnwritten(lo, hi, maxBytes uint64) (entries []*raft
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
-	if len(s.entries) == 0 {
+	if len(s.entries) == 0 || lo >= hi {
 		return nil, hi
 	}
 	first, count := s.entries[0].GetIndex(), uint64(len(s.entries))

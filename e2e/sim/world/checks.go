@@ -350,7 +350,7 @@ func (w *World) checkCommittedEntries(m *mailbox, v *replica.View) {
 
 	history := w.Checks.RaftGroup(v.RaftGroup)
 	for i := first; i <= last; i++ {
-		entry, ok := appliedEntry(store, v, i)
+		entry, ok := w.appliedEntry(store, v, i)
 		if !ok {
 			continue // compacted or covered by a snapshot
 		}

@@ -75,7 +75,7 @@ func (w *World) CheckDurableCopies(p *Process, group storage.RaftGroupID, offset
 
 	// The record is near the end of the log, unless the request was a late duplicate.
 	for index := leader.View().Applied(); ; index-- {
-		entry, retained := appliedEntry(p.Machine.Disk.Store, leader.View(), index)
+		entry, retained := w.appliedEntry(p.Machine.Disk.Store, leader.View(), index)
 		if !retained {
 			return
 		}
@@ -94,7 +94,7 @@ func (w *World) CheckDurableCopies(p *Process, group storage.RaftGroupID, offset
 
 // appliedEntry returns an entry that a replica has applied. It can be unwritten, if the replica has
 // applied it as the leader.
-func appliedEntry(store *memory.Store, v *replica.View, index uint64) (memory.EntryInfo, bool) {
+func (w *World) appliedEntry(store *memory.Store, v *replica.View, index uint64) (memory.EntryInfo, bool) {
 	state, isStored := store.State(memory.Live, v.Replica)
 	if !isStored || index <= state.Last.Index || v.RaftGroup == metadata.MetaRaftGroup {
 		return store.EntryInfo(memory.Live, v.Replica, index)
@@ -102,10 +102,13 @@ func appliedEntry(store *memory.Store, v *replica.View, index uint64) (memory.En
 
 	entries, err := v.Source().Store.Entries(v.Replica, index, index+1, 0)
 	if err != nil {
+		w.ReportViolation(NoDataLoss, "replica %d cannot read entry %d, which it has applied: %v", v.Replica, index, err)
 		return memory.EntryInfo{}, false
 	}
+
 	e := entries[0]
-	return memory.EntryInfo{Term: e.GetTerm(), Type: int32(e.GetType()), CRC: crc32.ChecksumIEEE(e.Data), Data: e.Data}, true
+	crc := crc32.ChecksumIEEE(e.Data)
+	return memory.EntryInfo{Term: e.GetTerm(), Type: int32(e.GetType()), CRC: crc, Data: e.Data}, true
 }
 
 // checkCommittedOnDisk verifies that a replica has synced the entries that it offers to repairs.
