@@ -73,7 +73,7 @@ var agingMutants = []Mutant{
 var agingTrials = []Mutant{
 	inAgingScenario("cancel-infers-origin", 0),
 	inAgingScenario("voters-replaced-separately", 2),
-	inAgingScenario("operator-move-redirected", 7),
+	inAgingScenario("operator-move-redirected", 0),
 }
 
 func inAgingScenario(name string, knownSeed int) Mutant {

@@ -109,7 +109,7 @@ var combinedMutants = []Mutant{
 		Description: "a mirror assumes that its source retains tombstones and markers for a minute",
 		Scenario:    "combined",
 		MaxSeeds:    200,
-		KnownSeed:   10,
+		KnownSeed:   47,
 		Patches: []Patch{{
 			File: "actors/mirror/gaps.go",
 			Old:  `lag := now - t.syncedAt`,
@@ -125,7 +125,7 @@ var combinedMutants = []Mutant{
 		Description: "a promotion does not copy the start offsets of share groups",
 		Scenario:    "combined",
 		MaxSeeds:    40,
-		KnownSeed:   8,
+		KnownSeed:   9,
 		Patches: []Patch{{
 			File: "actors/mirror/shares.go",
 			Old:  `g.Share && g.Err == nil`,
@@ -137,7 +137,7 @@ var combinedMutants = []Mutant{
 		Description: "a promotion succeeds although the mirror has records that the source deleted",
 		Scenario:    "combined",
 		MaxSeeds:    100,
-		KnownSeed:   1,
+		KnownSeed:   11,
 		Patches: []Patch{{
 			File: "actors/mirror/diff/compare.go",
 			Old:  `b.Start < min(a.Start, b.End)`,

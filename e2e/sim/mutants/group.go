@@ -65,7 +65,7 @@ var groupMutants = []Mutant{
 		Description: "pending member requests receive no response after coordinator failover",
 		Scenario:    "many-groups",
 		MaxSeeds:    24,
-		KnownSeed:   1,
+		KnownSeed:   8,
 		Patches: []Patch{{
 			File: "protocol/coordination/group/classic/group.go",
 			Old:  `m.rejectPendingRequests(cause)`,

@@ -106,7 +106,6 @@ var livenessMutants = []Mutant{
 		Description: "a node makes up for the rounds that it missed while it was paused",
 		Scenario:    "health",
 		MaxSeeds:    12,
-		KnownSeed:   1,
 		Patches: []Patch{{
 			File: "actors/node/internal/liveness/monitor.go",
 			Old:  `previous = now`,

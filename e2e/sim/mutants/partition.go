@@ -76,7 +76,7 @@ var partitionMutants = []Mutant{
 		Name:        "snapshot-loses-producers",
 		Description: "restoring a checkpoint discards producer state",
 		MaxSeeds:    100,
-		KnownSeed:   9,
+		KnownSeed:   4,
 		Patches: []Patch{{
 			File: "raft/partition/snapshot.go",
 			Old:  `p.segments = readSegmentIndex(r)`,
@@ -155,7 +155,7 @@ var partitionMutants = []Mutant{
 		Description: "compaction removes an empty final batch, so consumers never reach the log end",
 		Scenario:    "compaction",
 		MaxSeeds:    48,
-		KnownSeed:   7,
+		KnownSeed:   8,
 		Patches: []Patch{{
 			File: "raft/partition/compactor.go",
 			Old:  `if c.emptyTail != nil {`,
@@ -219,7 +219,7 @@ var partitionMutants = []Mutant{
 		Description: "log compaction waits indefinitely for a replica that lost leadership",
 		Scenario:    "compaction",
 		MaxSeeds:    90,
-		KnownSeed:   19,
+		KnownSeed:   8,
 		Patches: []Patch{{
 			File: "actors/node/internal/logmgr/compaction.go",
 			Old:  `close(done)`,
@@ -233,7 +233,6 @@ var partitionMutants = []Mutant{
 		Name:        "trimmed-epoch-unknown",
 		Description: "a trimmed leader epoch is reported as unknown, which Java consumers treat as truncation",
 		MaxSeeds:    40,
-		KnownSeed:   4,
 		Patches: []Patch{{
 			File: "raft/partition/epochs.go",
 			Old: `

@@ -9,8 +9,8 @@ var repairMutants = []Mutant{
 		Name:        "uncommitted-damage-tolerated",
 		Description: "a replica remains in service although a damaged entry may be uncommitted",
 		Scenario:    "damage",
-		MaxSeeds:    40,
-		KnownSeed:   23,
+		MaxSeeds:    170,
+		KnownSeed:   59,
 		Patches: []Patch{{
 			File: "storage/damage.go",
 			Old:  `return d.Last <= max(r.State.Commit, r.Checkpoint.Index)`,

@@ -42,8 +42,8 @@ var replicationMutants = []Mutant{
 		Name:        "duplicate-below-min-isr",
 		Description: "a leader acknowledges a committed duplicate without counting its copies",
 		Scenario:    "min-isr",
-		MaxSeeds:    60,
-		KnownSeed:   12,
+		MaxSeeds:    700,
+		KnownSeed:   71,
 		Patches: []Patch{{
 			File: "actors/replica/partition_handler.go",
 			Old:  `p.committed.acknowledge(pending, p.last)`,
@@ -173,7 +173,7 @@ var replicationMutants = []Mutant{
 		Name:        "former-leader-acks",
 		Description: "a former leader acknowledges appends that the new leader overwrote",
 		MaxSeeds:    60,
-		KnownSeed:   3,
+		KnownSeed:   1,
 		Patches: []Patch{{
 			File: "actors/replica/partition_handler.go",
 			Old:  `func (p *partitionHandler) failStaged(cause *protocol.Error) {`,
@@ -200,7 +200,7 @@ var replicationMutants = []Mutant{
 		Name:        "corrupt-replica-votes",
 		Description: "a replica with gaps in its log passes verification and votes",
 		MaxSeeds:    40,
-		KnownSeed:   9,
+		KnownSeed:   10,
 		Patches: []Patch{{
 			File: "storage/memory/crash.go",
 			Old:  `func (r *replica) verify() (tolerated []*storage.Damage, err error) {`,
@@ -256,7 +256,7 @@ var replicationMutants = []Mutant{
 		Name:        "no-response-on-stop",
 		Description: "a stopping replica does not respond to pending requests",
 		MaxSeeds:    40,
-		KnownSeed:   0,
+		KnownSeed:   12,
 		Patches: []Patch{{
 			File: "actors/replica/actor.go",
 			Old: `

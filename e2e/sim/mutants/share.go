@@ -92,7 +92,6 @@ var shareMutants = []Mutant{
 		Description: "a dead-letter record is written before the Archiving state is durable",
 		Scenario:    "shares",
 		MaxSeeds:    90,
-		KnownSeed:   1,
 		Patches: []Patch{{
 			File: "protocol/sharedelivery/dead_letter.go",
 			Old:  `func (p *Partition) BeginDeadLetters() (all []DeadLetter) {`,

@@ -132,7 +132,7 @@ var transactionMutants = []Mutant{
 		Description: "a batch whose transaction ended during verification opens a hanging transaction",
 		Scenario:    "transactions",
 		MaxSeeds:    200,
-		KnownSeed:   126,
+		KnownSeed:   64,
 		Patches: []Patch{{
 			File: "actors/replica/txn_verification.go",
 			Old:  `if pending := v.pending[m.ProducerID]; pending != nil &&`,

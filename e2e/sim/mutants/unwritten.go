@@ -44,6 +44,7 @@ var unwrittenMutants = []Mutant{
 		Description: "a replica takes its exposed writes for durable, and responds to its successor before they are",
 		Scenario:    "paused-disk",
 		MaxSeeds:    40,
+		KnownSeed:   3,
 		Patches: []Patch{{
 			File: "raft/ready.go",
 			Old:  `if n := len(r.inflight); n > 0 {`,
