@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/troupe-mq/troupe/actors/monitoring/clusterhealth"
 	"github.com/troupe-mq/troupe/actors/node"
 	"github.com/troupe-mq/troupe/e2e/sim/clients"
@@ -133,6 +135,26 @@ func (v *staleVolume) checkSeparated() {
 		id, _ := m.Disk.Store.Node()
 		if suspect := m.Disk.Store.SuspectReplicas(); id.RetiredIncarnation != 0 || len(suspect) > 0 {
 			v.t.Errorf("n%d has retired disk %d and replicas %v, want none", m.ID, id.RetiredIncarnation, suspect)
+		}
+		if m.Process.Node.MetaLeader() >= 0 {
+			v.checkOmitsOtherSide(m, id.Separations)
+		}
+	}
+}
+
+// checkOmitsOtherSide verifies that a node sends no client to a node with another history.
+func (v *staleVolume) checkOmitsOtherSide(m *world.Machine, separations []storage.Separation) {
+	client := retentionFixture{simulation: v.simulation, t: v.t}
+	response, _ := client.request(m.ID, &kmsg.MetadataRequest{Version: 9}).(*kmsg.MetadataResponse)
+	if response == nil {
+		v.t.Errorf("n%d has a metadata leader, but does not respond to Metadata", m.ID)
+		return
+	}
+
+	for _, s := range separations {
+		isPeer := func(b kmsg.MetadataResponseBroker) bool { return b.NodeID == int32(s.Peer.Node) }
+		if v.Machines[s.Peer.Node].Process != nil && slices.ContainsFunc(response.Brokers, isPeer) {
+			v.t.Errorf("n%d lists n%d, which has another history", m.ID, s.Peer.Node)
 		}
 	}
 }

@@ -132,6 +132,7 @@ func (m *Monitor) publish(input func()) {
 		after = m.machine.View()
 	})
 
+	m.fenceSeparatedPeers(after)
 	before := m.node.Health()
 	m.node.SetHealth(after)
 
@@ -152,6 +153,17 @@ func (m *Monitor) publish(input func()) {
 		m.node.StartTask(func() { m.logChange(before.Local(), after.Local()) }) // the log may be on a hung disk
 	}
 	m.node.LeadersChanged.Fire()
+}
+
+// fenceSeparatedPeers marks the peers with another history as stale in an unpublished view, so that
+// this node sends them no clients. A side without a metadata leader lets its clients find the other.
+func (m *Monitor) fenceSeparatedPeers(v *nodehealth.View) {
+	for _, separation := range m.node.Separations() {
+		if s := v.Of(separation.Peer.Node); s.Alive() && m.node.MetaLeader() >= 0 {
+			s.State, s.Cause = nodehealth.Stale, "it has another history"
+			v.Nodes[separation.Peer.Node] = s
+		}
+	}
 }
 
 func isSameState(a, b nodehealth.Status) bool { return a.State == b.State && a.Cause == b.Cause }

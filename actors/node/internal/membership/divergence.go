@@ -102,13 +102,15 @@ func (m *Manager) describeSides(separations []storage.Separation) string {
 		}
 	}
 
-	text := fmt.Sprintf("node %d was started on an old copy of its data directory, so nodes %v and nodes %v have "+
-		"different histories. Its side lacks the writes between the copy and that start, and the other side lacks "+
-		"all later writes. ", separations[0].RolledBack.Node, own, other)
+	rolledBack := separations[0].RolledBack.Node
+	text := fmt.Sprintf("at least node %d was started on an old copy of its data directory, so nodes %v and nodes %v "+
+		"have different histories. The side of node %d lacks the writes between the copy and that start, and the "+
+		"other side lacks all later writes. ", rolledBack, own, other, rolledBack)
 	if len(unknown) > 0 {
-		text += fmt.Sprintf("The side of nodes %v is unknown: start them first, or else discard them too. ", unknown)
+		text += fmt.Sprintf("The side of nodes %v is unknown: start them first, or these steps discard them too. ", unknown)
 	}
-	return text + describeKeeping(image, own, other) + ". " + describeKeeping(image, other, own)
+	return text + describeKeeping(image, own, slices.Concat(other, unknown)) + ". " +
+		describeKeeping(image, other, slices.Concat(own, unknown))
 }
 
 // describeKeeping returns the steps that continue the cluster with one side.

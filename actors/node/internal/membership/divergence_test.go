@@ -86,7 +86,7 @@ func TestSeparationLastsUntilDisksAreDeclaredLost(t *testing.T) {
 		t.Error("node 4 was accepted after it had lost its record of the rolled-back disk")
 	}
 	for _, want := range []string{
-		"nodes [1 2] and nodes [3 4]", "nodes [5] is unknown", "recover --lost 3,4`", "recover --lost 1,2`",
+		"nodes [1 2] and nodes [3 4]", "nodes [5] is unknown", "recover --lost 3,4,5`", "recover --lost 1,2,5`",
 	} {
 		if got := m.Divergences(); len(got) != 1 || !strings.Contains(got[0].Detail, want) {
 			t.Errorf("got the conditions %+v, want one with %q", got, want)
