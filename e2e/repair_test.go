@@ -288,3 +288,45 @@ func TestErasureStartsRepair(t *testing.T) {
 	requireRepairRecords(t, c, retainedFrom, repairRecords)
 	requireNoQuarantine(t, c)
 }
+
+// No replica has an intact copy, but the object store does.
+func TestDamageOfUploadedRecordsIsNoLoss(t *testing.T) {
+	longtest.Require(t)
+	t.Parallel()
+
+	c := startCluster(t, 3, withFrequentCleanup(cluster.Set("object.store.url", objstore.FileURL(t.TempDir())),
+		cluster.Set("remote.log.manager.task.interval.ms", "200"))...)
+	skipUnlessTroupe(t, c)
+	c.CreateTopicAt(repairTopic, []int32{1, 2, 3})
+	produceRepairRecords(t, c, 0, repairRecords)
+	alterTopicConfig(t, c, repairTopic, map[string]string{"remote.storage.enable": "true", "segment.ms": "1"})
+	polltest.Eventually(t, "the records are uploaded", func(ctx context.Context) error {
+		ends, err := c.Admin().ListLatestRemoteOffsets(ctx, repairTopic)
+		if got := ends[repairTopic][0].Offset; err == nil && got < repairRecords-1 {
+			return fmt.Errorf("the last uploaded offset is %d, want %d", got, repairRecords-1)
+		}
+		return err
+	})
+	c.WaitReplicas(repairTopic, 0, repairRecords)
+
+	for _, n := range c.Nodes {
+		n.Stop()
+	}
+	for _, n := range c.Nodes {
+		flipRepairRecord(n, 10)
+		n.Start()
+	}
+	c.WaitReady()
+	runAdminCommand(t, c.Node(1), "storage", "verify")
+
+	polltest.Eventually(t, "the status names the remedy", func(context.Context) error {
+		out, _ := runAdminCommand(t, c.Node(1), "cluster", "status")
+		if !strings.Contains(out, "local.retention.ms") || strings.Contains(out, "corrupt-log") {
+			return errors.New(out)
+		}
+		return nil
+	})
+	alterTopicConfig(t, c, repairTopic, map[string]string{"local.retention.ms": "1"})
+	c.WaitStorageIntact()
+	requireRepairRecords(t, c, 0, repairRecords)
+}

@@ -164,3 +164,18 @@ func TestRebuildOfUnopenedReplicaSparesOnlyIntactCopy(t *testing.T) {
 		c.requireHealthy(1)
 	})
 }
+
+func TestRepairExplainsFollowerThatCannotCatchUp(t *testing.T) {
+	runPartitionTest(t, func(c *partitionCluster) {
+		c.kill(2)
+		c.produce(60) // more than the leader caches
+		c.advance(repairWait)
+		c.damage(0, 3, 3)
+		c.damage(1, 3, 3)
+
+		c.Start(c.Machines[2])
+		c.advance(repairWait)
+
+		c.requireFindings("corrupt-log")
+	})
+}

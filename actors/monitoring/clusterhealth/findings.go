@@ -93,14 +93,14 @@ func (snap Snapshot) unexplainedRecovery(c *Cluster, node metadata.NodeID) *back
 		return nil
 	}
 
-	// A replica that cannot start receives nothing, however good its link is.
-	unstarted := 0
-	for _, condition := range snap.Reports[node].Conditions {
-		if condition.Phase == CannotStart {
-			unstarted++
+	// A replica receives nothing while it or its leader cannot read the log, however good its link is.
+	damaged := map[string]bool{}
+	for _, p := range c.Problems {
+		if p.isDamage() {
+			damaged[p.Partition] = true
 		}
 	}
-	if unstarted > 0 && unstarted >= c.Recovering[i].Replicas {
+	if len(damaged) > 0 && len(damaged) >= c.Recovering[i].Replicas {
 		return nil
 	}
 	return &c.Recovering[i]
@@ -115,10 +115,17 @@ func (snap Snapshot) isOutageExplained(part *metadata.Partition) bool {
 	return lacksQuorum && len(intersect(voters, up)) > len(voters)/2
 }
 
-// isLagExplained reports whether a replica has a fault other than its lag. That fault has its own
-// finding, and waiting for the replica would not help.
+func (p Problem) isDamage() bool { return p.Kind == LogCorrupt || p.Kind == RepairWaiting }
+
+// isLagExplained reports whether a replica has a fault other than its lag, or its leader cannot read
+// the log. That fault has its own finding, and waiting for the replica would not help.
 func (snap Snapshot) isLagExplained(node metadata.NodeID, part *metadata.Partition) bool {
-	i := snap.faults.ofReplica(node, PartitionName(part))
+	name, leader := PartitionName(part), snap.Leader(part.RaftGroup).Node
+	if i := snap.faults.at(faultLocation{node: leader, partition: name}); i >= 0 && snap.faults.problems[i].isDamage() {
+		return true
+	}
+
+	i := snap.faults.ofReplica(node, name)
 	return i >= 0 && snap.faults.problems[i].Kind != Lagging
 }
 

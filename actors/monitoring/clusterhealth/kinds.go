@@ -175,9 +175,9 @@ var kinds = []kindInfo{
 	{
 		kind: LogCorrupt, severity: Critical, label: "corrupt log",
 		reported: true,
-		cause:    "no replica has an intact copy of some records, so consumers stop there",
-		remedy: "restore the reported file from a copy; otherwise delete the records with troupe topic trim, or " +
-			"follow the runbook corrupt-log to salvage the others",
+		cause:    "no replica has an intact copy of some records, so consumers stop there, or a replica cannot start",
+		remedy: "restore the reported file from a copy; otherwise follow the runbook corrupt-log, which gives up " +
+			"these records",
 	},
 	{
 		kind: RepairWaiting, severity: Critical, label: "waiting for a repair",

@@ -342,6 +342,9 @@ func (t *repairTask) diagnoseFaults(started time.Time, obstacles []obstacle) {
 		}
 
 		d := diagnosis{state: noCopy, offsets: t.mgr.describeOffsets(t.job, f.damage)}
+		if isUploaded(ref, f.damage) {
+			d.state, d.obstacles = waiting, []string{uploadedRemedy}
+		}
 		for _, o := range obstacles {
 			if f.overlaps(o.first, o.last) && !slices.Contains(d.obstacles, o.reason) {
 				d.state, d.obstacles = waiting, append(d.obstacles, o.reason)

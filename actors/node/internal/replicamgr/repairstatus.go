@@ -20,6 +20,10 @@ const (
 	// replicatedRemedy is the advice if no other member has the data either. Salvage would discard the
 	// replica and leave it to them.
 	replicatedRemedy = "no other replica has an intact copy; restore the files, or follow the runbook corrupt-log"
+
+	// uploadedRemedy is the advice if the records are also in the object store.
+	uploadedRemedy = "the object store has a copy, which is read once the local one is deleted; lower the " +
+		"topic's local.retention.ms until then"
 )
 
 // maxReportedRanges limits the offset ranges in the status of one replica.
@@ -92,6 +96,16 @@ func (mgr *Manager) describeOffsets(j *repairJob, d *storage.Damage) string {
 		return ""
 	}
 	return fmt.Sprintf("%d to %d", from, to-1)
+}
+
+// isUploaded reports whether the object store has any record of d. ref and d may be nil.
+func isUploaded(ref *replica.Ref, d *storage.Damage) bool {
+	if ref == nil || d == nil || ref.RaftGroup == metadata.MetaRaftGroup {
+		return false
+	}
+	v := ref.View()
+	from, to, err := v.OffsetsOfEntries(d.First, d.Last)
+	return err == nil && from < to && from < v.Remote().End()
 }
 
 // CheckpointAll checkpoints the replicas before a shutdown. That also persists their commit index,
