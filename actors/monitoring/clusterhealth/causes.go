@@ -52,7 +52,12 @@ func (c *Cluster) Causes() []Cause {
 func (c *Cluster) RootCauseIndexes() []int {
 	faults := indexFaults(c.Problems)
 	partitionProblems := map[string]int{} // the problems that explain a stall in a partition
+	damage := map[string]int{}            // by partition
 	for i, x := range c.Problems {
+		if x.isDamage() {
+			damage[x.Partition] = i
+		}
+
 		hasFaultyFollowers := x.Kind == UnderReplicated && len(x.CausedBy) > 0
 		if x.Kind == Leaderless || hasFaultyFollowers {
 			partitionProblems[x.Partition] = i
@@ -64,6 +69,11 @@ func (c *Cluster) RootCauseIndexes() []int {
 	for i, x := range c.Problems {
 		causeOf[i] = faults.directCause(i)
 		if j, ok := partitionProblems[x.Partition]; ok && x.isStalledElection() {
+			causeOf[i] = j
+		}
+
+		// A follower cannot catch up past an entry that its leader cannot read.
+		if j, ok := damage[x.Partition]; ok && x.Kind == Lagging && causeOf[i] == i {
 			causeOf[i] = j
 		}
 

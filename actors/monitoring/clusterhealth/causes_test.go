@@ -153,6 +153,20 @@ func TestReplicaThatCannotStartIsNotReportedAsElection(t *testing.T) {
 	}
 }
 
+func TestCausesAttributesLagToDamagedLeader(t *testing.T) {
+	s := newTestCluster(t)
+	raftGroup := s.Image.Partition("t", 0).RaftGroup
+	s.Reports[1] = Report{
+		Node:       1,
+		Conditions: []Condition{{RaftGroup: raftGroup, Kind: LogCorrupt}},
+		Lagging:    []LaggingReplica{{RaftGroup: raftGroup, Node: 3, Entries: 7}},
+	}
+
+	if findings := s.Assess().Findings; len(findings) != 1 || string(findings[0].Code) != string(LogCorrupt) {
+		t.Errorf("got findings %+v, want only the corrupt log", findings)
+	}
+}
+
 func TestCausesKeepsCorruptLogSeparate(t *testing.T) {
 	s := newTestCluster(t)
 	corrupt := Condition{RaftGroup: s.Image.Partition("t", 2).RaftGroup, Kind: LogCorrupt}

@@ -182,8 +182,8 @@ var kinds = []kindInfo{
 	{
 		kind: RepairWaiting, severity: Critical, label: "waiting for a repair",
 		reported: true,
-		cause:    "a replica cannot read damaged records, and another replica may have an intact copy",
-		remedy:   "resolve the reported cause, such as a stopped node or a full disk; the repair then continues",
+		cause:    "a replica cannot read damaged records, but an intact copy may exist elsewhere",
+		remedy:   "follow the advice in the evidence, and delete no records",
 	},
 	{
 		kind: PartitionErrors, severity: Critical, label: "requests failing",
