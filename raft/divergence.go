@@ -21,14 +21,14 @@ var ErrDiverged = errors.New("disks were rolled back")
 // term in which a commit hint was applied, because the hint may come from a later leader that
 // replaced the sender's entries.
 func (r *Replica) checkAppendDivergence(m *raftpb.Message) error {
-	// Most appends need no check. etcd/raft itself compares an append that continues from the
-	// commit index or later, and it accepts none from an earlier term.
-	if m.GetIndex() >= r.state.Commit || m.GetTerm() < r.term() || m.GetTerm() == r.hintedTerm {
+	// etcd/raft itself resolves a conflict after the commit index, and accepts no append from an earlier
+	// term. It would reject one that conflicts at the commit index forever.
+	if m.GetIndex() > r.state.Commit || m.GetTerm() < r.term() || m.GetTerm() == r.hintedTerm {
 		return nil
 	}
 
 	previous := storage.Position{Index: m.GetIndex(), Term: m.GetLogTerm()}
-	if err := r.checkCommittedTerm(m, previous); err != nil {
+	if err := r.checkCommittedTerm(m, previous); err != nil || previous.Index == r.state.Commit {
 		return err
 	}
 

@@ -79,6 +79,28 @@ func TestDivergenceDetectedOnAppend(t *testing.T) {
 	}
 }
 
+// A follower that has trimmed the entries at which the logs part acknowledges its commit index, so
+// the leader's next append starts there.
+func TestDivergenceDetectedAtCommitIndex(t *testing.T) {
+	for _, termDelta := range []uint64{0, 1} {
+		commit := BootstrapPosition.Index + 89
+		r := newGroupFromStaggeredBackups(t, [3]int{70, 80, 90}, commit).members[2].replica
+		term, _ := r.termOf(commit)
+
+		// The next entry is uncommitted, so its conflict is no divergence.
+		m := &raftpb.Message{
+			Type: raftpb.MsgApp.Enum(), From: new(uint64(2)), To: new(uint64(3)), Term: new(term + 1),
+			Index: new(commit), LogTerm: new(term + termDelta),
+		}
+		setNextTerm(m, term+1)
+		err := r.Step(m)
+
+		if got, want := errors.Is(err, ErrDiverged), termDelta != 0; got != want {
+			t.Errorf("term higher by %d: got error %v, want diverged %t", termDelta, err, want)
+		}
+	}
+}
+
 // A snapshot below the commit index must match the committed log.
 func TestDivergenceDetectedOnSnapshot(t *testing.T) {
 	for _, termDelta := range []uint64{0, 1} {
