@@ -152,7 +152,8 @@ func awaitStepsToKeep(t *testing.T, c *cluster.Cluster, kept, discarded diverged
 	return commands
 }
 
-// runUntilAccepted repeats a command, which fails until the node has noticed that its peers are down.
+// runUntilAccepted repeats a command, which fails until the node has noticed that its peers are
+// down.
 func runUntilAccepted(t *testing.T, n *cluster.Node, command string) {
 	t.Helper()
 	polltest.Eventually(t, command+" succeeds", func(ctx context.Context) error {

@@ -350,8 +350,8 @@ func (n fixtureNode) checkMirrorResumes(dir string) {
 	n.waitForOutput("consume copied --exit", "before\nafter\n")
 }
 
-// checkDeletionProtection checks that the node has retained the fixture's feature level. Above level
-// 1, the stored protection must hold. At level 1, the setting must be rejected.
+// checkDeletionProtection checks that the node has retained the fixture's feature level. Above
+// level 1, the stored protection must hold. At level 1, the setting must be rejected.
 func (n fixtureNode) checkDeletionProtection(isLevelRaised bool) {
 	n.t.Helper()
 	ctx := polltest.Context(n.t)

@@ -19,7 +19,8 @@ const checkpointBytesPerEntry = 2 << 10
 // checkpoint. A checkpoint contains the full state, so the interval grows with the state size to
 // bound write amplification.
 func (r *Replica) checkpointDue() bool {
-	// A leader continues to apply entries while its disk hangs, and checkpoints would pile up in memory.
+	// A leader continues to apply entries while its disk hangs, and checkpoints would pile up in
+	// memory.
 	if r.pendingCheckpoints > 0 {
 		return false
 	}

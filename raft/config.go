@@ -96,8 +96,8 @@ type Config struct {
 	// entries bypass the page cache, so it would otherwise have to read them from the disk to apply
 	// them. Each call replaces the previous loan, and returns the granted part of the requested bytes.
 	BorrowCache func(bytes uint64) uint64
-	// Unwritten, if set, lets a leader apply committed entries before its own store has them. It must
-	// be nil with SyncCommit.
+	// Unwritten, if set, lets a leader apply committed entries before its own store has them. It
+	// must be nil with SyncCommit.
 	Unwritten Unwritten
 	// PeerHealth returns the health of a member's node. If nil, all members are PeerSuspect.
 	PeerHealth func(storage.ReplicaID) PeerHealth

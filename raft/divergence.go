@@ -21,8 +21,8 @@ var ErrDiverged = errors.New("disks were rolled back")
 // term in which a commit hint was applied, because the hint may come from a later leader that
 // replaced the sender's entries.
 func (r *Replica) checkAppendDivergence(m *raftpb.Message) error {
-	// etcd/raft itself resolves a conflict after the commit index, and accepts no append from an earlier
-	// term. It would reject one that conflicts at the commit index forever.
+	// etcd/raft itself resolves a conflict after the commit index, and accepts no append from an
+	// earlier term. It would reject one that conflicts at the commit index forever.
 	if m.GetIndex() > r.state.Commit || m.GetTerm() < r.term() || m.GetTerm() == r.hintedTerm {
 		return nil
 	}

@@ -221,8 +221,8 @@ func (r *Replica) DurableCopies(index uint64) int {
 	return copies
 }
 
-// hasRecentCommits reports whether a member is active and has synced all entries that were committed
-// at the last ClassifyMembers.
+// hasRecentCommits reports whether a member is active and has synced all entries that were
+// committed at the last ClassifyMembers.
 func (r *Replica) hasRecentCommits(id storage.ReplicaID, match uint64) bool {
 	isActive := id == r.id || r.isRecentlyActive(id)
 	return isActive && match >= r.tracker.commit

@@ -11,8 +11,8 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// durableLog implements raft.Storage over the entries that have been reported durable or exposed. It
-// caches recent entries until they are applied and replicated.
+// durableLog implements raft.Storage over the entries that have been reported durable or exposed.
+// It caches recent entries until they are applied and replicated.
 //
 // Invariant: start.Index <= firstRunIndex <= last.Index+1, and runs covers [firstRunIndex,
 // last.Index].

@@ -26,13 +26,13 @@ type Replica struct {
 	node    guardedNode
 	machine Machine
 
-	// log is the durable log, which excludes in-flight writes unless they are exposed. The submitted
-	// log (state, last, inflight) includes all of them, and equals the etcd/raft log after Ready. See
-	// the package documentation.
+	// log is the durable log, which excludes in-flight writes unless they are exposed. The
+	// submitted log (state, last, inflight) includes all of them, and equals the etcd/raft log
+	// after Ready. See the package documentation.
 	//
 	// Use log only for etcd/raft and for applied entries (which it has unless Restoring), and
-	// lastWritten for durability checks. log cannot show whether the replica has an entry, because a
-	// truncation may be in flight. Use termOf or etcd/raft (see applyCommitHint) for that.
+	// lastWritten for durability checks. log cannot show whether the replica has an entry, because
+	// a truncation may be in flight. Use termOf or etcd/raft (see applyCommitHint) for that.
 	log *durableLog
 	// inflight contains the submitted writes not yet reported durable, oldest first.
 	inflight       []pendingWrite

@@ -3,7 +3,7 @@ package raft
 import "go.etcd.io/raft/v3/raftpb"
 
 // etcd/raft commits an entry when any majority has synced it, but applies it only after the local
-// store has reported it as stable. Every pause of the leader's disk would thus reach its clients,
+// store has reported it as stable. Every pause of the leader's disk would thus delay its clients,
 // although its followers are a majority (ADR 40).
 //
 // A leader therefore exposes a write that is committed before it is durable: the entries enter the
@@ -11,10 +11,10 @@ import "go.etcd.io/raft/v3/raftpb"
 // including the leader's own acknowledgement, so that every quorum counts only durable copies. A
 // committed entry is never truncated, so a loss of leadership needs no special handling.
 
-// Unwritten holds the entries of a leader's exposed writes.
+// Unwritten holds the entries of exposed writes.
 type Unwritten interface {
-	// Hold makes the next entries of the log readable through Config.Entries, and reports whether it
-	// had the memory to do so. entries is empty for a write that has only a checkpoint.
+	// Hold makes the next entries of the log readable through Config.Entries, and reports whether
+	// it had the memory to do so. entries is empty for a write that has only a checkpoint.
 	Hold(entries []*raftpb.Entry) bool
 	// Release reports that the store has the entries of the oldest Hold.
 	Release(entries []*raftpb.Entry)
@@ -23,8 +23,8 @@ type Unwritten interface {
 // exposeCommittedWrites exposes the writes in flight that the followers have committed. Ready must
 // have submitted the entire log.
 func (r *Replica) exposeCommittedWrites() error {
-	// A candidate's writes are durable before it requests votes, so a leader's writes in flight only
-	// extend its log.
+	// A candidate's writes are durable before it requests votes, so a leader's writes in flight
+	// only extend its log.
 	for r.role == Leader && r.unwritten != nil && r.exposed < len(r.inflight) {
 		w := &r.inflight[r.exposed]
 		commit := r.commit()

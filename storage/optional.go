@@ -73,8 +73,8 @@ type TableChecker interface {
 // CorruptionReporter is a Store that reads entries for its own maintenance, such as an erasure. It
 // cannot repair them, and the work that needs them fails until they are repaired.
 type CorruptionReporter interface {
-	// TakeCorruptRanges returns the ranges in which these reads have found corruption since the last
-	// call. Any number of a range's entries can be corrupt.
+	// TakeCorruptRanges returns the ranges in which these reads have found corruption since the
+	// last call. Any number of a range's entries can be corrupt.
 	TakeCorruptRanges() []EntryRange
 }
 

@@ -107,8 +107,8 @@ func (b *builder) IsWriteBacklogFull() bool {
 	return b.config.Memory > 0 && b.writer.UnwrittenBytes() > memshare.PendingWrites.Of(b.config.Memory)
 }
 
-// maxUnwrittenBytes limits the entries that leaders acknowledge before their own disk has them. They
-// count as pending writes, and leave half of that budget to the followers.
+// maxUnwrittenBytes limits the entries that leaders acknowledge before their own disk has them.
+// They count as pending writes, and leave half of that budget to the followers.
 func (c *Config) maxUnwrittenBytes() int64 {
 	const withoutMemoryLimit = 64 << 20
 	return cmp.Or(memshare.PendingWrites.Of(c.Memory)/2, withoutMemoryLimit)

@@ -19,8 +19,8 @@ var update = flag.Bool("update", false, "create golden files for new messages an
 
 const goldenMessagesDir = "testdata/messages"
 
-// removedRPCs lists the RPCs whose failure the previous release tolerates. Their golden files reserve
-// the names.
+// removedRPCs lists the RPCs whose failure the previous release tolerates. Their golden files
+// reserve the names.
 var removedRPCs = []string{"log-digests", "log-ranges"}
 
 // rpcMessages returns a zero value of every JSON request and response type, keyed by golden file

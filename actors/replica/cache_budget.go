@@ -2,8 +2,8 @@ package replica
 
 import "sync/atomic"
 
-// CacheBudget is memory that the replicas of a node can borrow for entries (see raft.Config.BorrowCache
-// and raft.Unwritten). It is safe for concurrent use.
+// CacheBudget is memory that the replicas of a node can borrow for entries (see
+// raft.Config.BorrowCache and raft.Unwritten). It is safe for concurrent use.
 //
 // Equal shares would not suffice, because a few busy partitions often have most of these entries.
 type CacheBudget struct {

@@ -69,8 +69,8 @@ type Options struct {
 	Downloads *DownloadBudget
 	// FollowerCache is shared by all replicas on the node; nil lends no memory.
 	FollowerCache *CacheBudget
-	// Unwritten is shared by all partitions on the node. It limits the entries that leaders apply before
-	// their disk has them; nil permits none.
+	// Unwritten is shared by all partitions on the node. It limits the entries that leaders apply
+	// before their disk has them; nil disables that.
 	Unwritten *CacheBudget
 
 	Topic     string           // topic to which Producers charges this replica

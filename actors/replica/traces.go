@@ -52,8 +52,8 @@ type tracedEntry struct {
 	applied     bool
 }
 
-// isComplete reports whether all spans of the entry were recorded. A leader can apply an entry before
-// it is durable.
+// isComplete reports whether all spans of the entry were recorded. A leader can apply an entry
+// before it is durable.
 func (e tracedEntry) isComplete() bool { return e.applied && (e.recorded || e.times == nil) }
 
 // Tracing limits. Excess entries are not traced, and only the most recent committed ranges are

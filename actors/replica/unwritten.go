@@ -9,8 +9,8 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// These estimate the memory of a write in flight apart from its data, which dominates for small
-// records.
+// These estimate the memory that a pending write needs in addition to its data. This overhead
+// dominates for small records.
 const (
 	writeOverheadBytes = 1024
 	entryOverheadBytes = 128

@@ -56,7 +56,8 @@ type Cluster interface {
 	Disk() (metadata.NodeID, string)
 	// RequireSharedBucket returns an error unless a majority of the nodes use this node's bucket.
 	RequireSharedBucket() error
-	// HasDiverged reports whether members have different histories, and the operator has not chosen one.
+	// HasDiverged reports whether members have different histories, and the operator has not chosen
+	// one.
 	HasDiverged() bool
 }
 

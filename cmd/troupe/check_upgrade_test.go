@@ -90,7 +90,8 @@ func TestCheckUpgradeAndHookRejectIncompatibleCluster(t *testing.T) {
 		routes   map[string]any
 		replicas int    // of the Helm release; the default is 3
 		want     string // in the error; empty if the upgrade is possible
-		// hookAllows is set if the hook leaves the problem to its can-restart check, or restarts the only broker.
+		// hookAllows is set if the hook leaves the problem to its can-restart check, or restarts
+		// the only broker.
 		hookAllows bool
 	}{
 		"same protocol": {routes: versionRoutes(1, own, own)},

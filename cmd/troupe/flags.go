@@ -68,7 +68,8 @@ type decimalListFlag struct {
 	pflag.SliceValue
 }
 
-// normalizeFlags adjusts the help text and the integer syntax of the flags of c and its subcommands.
+// normalizeFlags adjusts the help text and the integer syntax of the flags of c and its
+// subcommands.
 func normalizeFlags(c *cobra.Command) {
 	c.InitDefaultHelpFlag()
 	c.InitDefaultVersionFlag()

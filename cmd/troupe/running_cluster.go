@@ -13,14 +13,15 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// errNoVersions reports a server without /version. Every build that this one can join has that path.
+// errNoVersions reports a server without /version. Every build that this one can join has that
+// path.
 var errNoVersions = errors.New("is not a Troupe node, or its build is too old for a rolling upgrade to this binary")
 
 // runningCluster describes the cluster that this build would join.
 type runningCluster adminapi.Versions
 
-// fetchRunningCluster queries one node, and needs no credentials. downtimeSteps describes the upgrade
-// with downtime, which is a remedy for errNoVersions.
+// fetchRunningCluster queries one node, and needs no credentials. downtimeSteps describes the
+// upgrade with downtime, which is a remedy for errNoVersions.
 func fetchRunningCluster(ctx context.Context, e *adminEndpoint, downtimeSteps string) (runningCluster, error) {
 	var c runningCluster
 	err := e.getJSON(ctx, "/version", &c)

@@ -218,7 +218,8 @@ func TestExportAndImportPreserveRandomTopics(t *testing.T) {
 	}
 }
 
-// goldenExportRecords returns the records of the golden exports, given the result of registerSampleSchemas.
+// goldenExportRecords returns the records of the golden exports, given the result of
+// registerSampleSchemas.
 func goldenExportRecords(schemas []sr.SubjectSchema) []*kgo.Record {
 	headers := []kgo.RecordHeader{
 		{Key: "a", Value: []byte("text")}, {Key: "a"}, {Key: "", Value: []byte{}}, {Key: "\xff", Value: []byte{0xfe}},

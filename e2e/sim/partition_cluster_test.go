@@ -25,8 +25,8 @@ const (
 	repairWait = 90 * time.Second
 )
 
-// partitionCluster is an idle cluster with one partition, which nodes 0, 1 and 2 replicate. Node 0 is
-// its first leader.
+// partitionCluster is an idle cluster with one partition, which nodes 0, 1 and 2 replicate. Node 0
+// is its first leader.
 type partitionCluster struct {
 	retentionFixture
 	replicas []metadata.Replica // initial replicas, by node
@@ -161,8 +161,8 @@ func (c *partitionCluster) requireNoDestructiveAdvice() {
 	}
 }
 
-// requireHealthy checks that all logs are intact and identical, and that exactly the replicas on the
-// given nodes were rebuilt.
+// requireHealthy checks that all logs are intact and identical, and that exactly the replicas on
+// the given nodes were rebuilt.
 func (c *partitionCluster) requireHealthy(rebuilt ...metadata.NodeID) {
 	c.t.Helper()
 	c.advance(repairWait)

@@ -22,7 +22,8 @@ var pausedDiskScenario = Scenario{
 		defaultWorkloads...),
 }
 
-// pausedDiskFault holds the writes of a node for up to 6 seconds. Most pauses contain another fault.
+// pausedDiskFault holds the writes of a node for up to 6 seconds. Most pauses contain another
+// fault.
 func pausedDiskFault(sim *simulation, n metadata.NodeID, d time.Duration) Fault {
 	d /= 2
 	at := sim.RandDuration(d)

@@ -128,7 +128,8 @@ func TestRepairOfReplicasThatCannotOpen(t *testing.T) {
 	})
 }
 
-// A replica that must replay a deleted entry does not vote, so a second failure stops its partition.
+// A replica that must replay a deleted entry does not vote, so a second failure stops its
+// partition.
 func TestRebuildOfUnopenedReplicaWaitsForStoppedNode(t *testing.T) {
 	runPartitionTest(t, func(c *partitionCluster) {
 		c.produce(10)

@@ -21,8 +21,8 @@ import (
 
 const staleVolumeSeeds = 3 // each node is the witness once
 
-// staleVolume is a cluster in which the node stale has an old copy of its disk. The node lagging has
-// missed its later state, which the node witness has seen.
+// staleVolume is a cluster in which the node stale has an old copy of its disk. The node lagging
+// has missed its later state, which the node witness has seen.
 type staleVolume struct {
 	*simulation
 	t                       *testing.T
@@ -159,7 +159,8 @@ func (v *staleVolume) checkOmitsOtherSide(m *world.Machine, separations []storag
 	}
 }
 
-// watchLogs returns a function that verifies that a node's committed entries have not changed since.
+// watchLogs returns a function that verifies that a node's committed entries have not changed
+// since.
 func (v *staleVolume) watchLogs(m *world.Machine) (check func()) {
 	type position struct {
 		replica storage.ReplicaID
@@ -218,7 +219,8 @@ func (v *staleVolume) keepOneSide(kept, discarded []*world.Machine) {
 			lost = nil
 		}
 
-		// The recovered metadata can delete a topic of the plan, and the command then asks for a repetition.
+		// The recovered metadata can delete a topic of the plan, and the command then asks for a
+		// repetition.
 		if err == nil && recoverWithout(n, lost) != nil {
 			err = recoverWithout(n, lost)
 		}
@@ -235,8 +237,9 @@ func (v *staleVolume) keepOneSide(kept, discarded []*world.Machine) {
 	}
 }
 
-// A rolled-back node and a lagging node run before the other nodes return with records that they lack.
-// Among five voters, they have no metadata quorum, but elect leaders in the partitions that they share.
+// A rolled-back node and a lagging node run before the other nodes return with records that they
+// lack. Among five voters, they have no metadata quorum, but elect leaders in the partitions that
+// they share.
 func TestStaleVolumeSeparatesHistories(t *testing.T) {
 	longtest.Require(t)
 
@@ -316,8 +319,8 @@ func TestStaleVolumeInMajorityOfFiveVoters(t *testing.T) {
 	}
 }
 
-// The fourth of five voters has missed both histories, and returns while the rolled-back node is down.
-// If it exchanged messages with both sides, one could overwrite the other.
+// The fourth of five voters has missed both histories, and returns while the rolled-back node is
+// down. If it exchanged messages with both sides, one could overwrite the other.
 func TestStaleVolumeIsNotBridgedByAbsentNode(t *testing.T) {
 	longtest.Require(t)
 

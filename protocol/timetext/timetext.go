@@ -119,8 +119,8 @@ func fromUnixMilli(n int64) (time.Time, error) {
 		"write a date such as 2027-01-31, or an age with a unit such as 7d", n)
 }
 
-// LikelyUnit reports whether n is implausible as Unix milliseconds, but plausible in another unit. It
-// returns the name of that unit, such as "seconds" or "a date", and the time that n means in it.
+// LikelyUnit reports whether n is implausible as Unix milliseconds, but plausible in another unit.
+// It returns the name of that unit, such as "seconds" or "a date", and the time that n means in it.
 func LikelyUnit(n int64) (unit string, t time.Time, ok bool) {
 	if isPlausible(time.UnixMilli(n)) {
 		return "", time.Time{}, false

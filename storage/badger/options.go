@@ -47,8 +47,8 @@ type Options struct {
 	// ReadRetryDelay is the time for which Open waits after a read error. It defaults to
 	// storage.ReadRetryDelay.
 	ReadRetryDelay time.Duration
-	// Irreplaceable is set if no other node can rebuild the store. Open then fails after lost writes,
-	// which leaves the store as it is for salvage.
+	// Irreplaceable is set if no other node can rebuild the store. Open then fails after lost
+	// writes, which leaves the store as it is for salvage.
 	Irreplaceable bool
 	// BallastBytes is the initial size of the ballast file, which grows with the write buffers and
 	// shrinks if the disk is completely full. Zero disables it. See RestoreBallast.

@@ -142,8 +142,8 @@ func (n *Node) Identity() *storage.Node { return n.identity.Load() }
 // SetIdentity publishes a node record that has already been persisted.
 func (n *Node) SetIdentity(id *storage.Node) { n.identity.Store(id) }
 
-// Separations returns the members that have seen another history than this node, and whose disks are
-// not declared lost. The node must not admit a disk or delete objects while any exists.
+// Separations returns the members that have seen another history than this node, and whose disks
+// are not declared lost. The node must not admit a disk or delete objects while any exists.
 func (n *Node) Separations() []storage.Separation {
 	id, i := n.Identity(), n.Image()
 	if id == nil {
@@ -151,7 +151,7 @@ func (n *Node) Separations() []storage.Separation {
 	}
 
 	return slices.DeleteFunc(slices.Clone(id.Separations), func(s storage.Separation) bool {
-		// The registered disk is another one if the peer's disk was replaced in the other history.
+		// The metadata lists a different disk if the peer's disk was replaced in the other history.
 		member := i.Nodes[s.Peer.Node]
 		return s.LogsAgreed() || member == nil ||
 			i.IsRetired(member.ID, s.Peer.Incarnation) || i.IsRetired(member.ID, member.Incarnation)

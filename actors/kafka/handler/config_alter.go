@@ -357,7 +357,7 @@ const (
 	maxUnknownValueBytes = 4096
 
 	// maxAppliedEntries is the separate limit for the records of `troupe apply`. The metadata holds
-	// 1,000 settings, which leaves room for the others and for the records of startup files.
+	// 1,000 settings, which leaves capacity for other settings and the records of startup files.
 	maxAppliedEntries = 700
 )
 

@@ -15,8 +15,8 @@ import (
 	"github.com/troupe-mq/troupe/raft/partition"
 )
 
-// maxRecentRejections bounds connectionRejections.recent. librdkafka has at most five requests of one
-// batch each in flight, so far fewer rejections separate a batch from its successor. Java and
+// maxRecentRejections bounds connectionRejections.recent. librdkafka has at most five requests of
+// one batch each in flight, so far fewer rejections separate a batch from its successor. Java and
 // franz-go send many batches per request, but already retry a gap that follows a failed batch.
 const maxRecentRejections = 32
 

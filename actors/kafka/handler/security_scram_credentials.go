@@ -115,7 +115,8 @@ func alterUserSCRAMCredentials(c *Call) {
 	})
 }
 
-// commitCredentials commits command, and deletes the delegation tokens of the users that it deletes.
+// commitCredentials commits command, and deletes the delegation tokens of the users that it
+// deletes.
 //
 // The tokens go first, because a client cannot repeat the deletion of a user that no longer exists.
 // The second pass finds the tokens that the users created in the meantime.

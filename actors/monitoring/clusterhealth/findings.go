@@ -93,7 +93,8 @@ func (snap Snapshot) unexplainedRecovery(c *Cluster, node metadata.NodeID) *back
 		return nil
 	}
 
-	// A replica receives nothing while it or its leader cannot read the log, however good its link is.
+	// A replica receives nothing while it or its leader cannot read the log, however good its link
+	// is.
 	damaged := map[string]bool{}
 	for _, p := range c.Problems {
 		if p.isDamage() {
@@ -117,8 +118,8 @@ func (snap Snapshot) isOutageExplained(part *metadata.Partition) bool {
 
 func (p Problem) isDamage() bool { return p.Kind == LogCorrupt || p.Kind == RepairWaiting }
 
-// isLagExplained reports whether a replica has a fault other than its lag, or its leader cannot read
-// the log. That fault has its own finding, and waiting for the replica would not help.
+// isLagExplained reports whether a replica has a fault other than its lag, or its leader cannot
+// read the log. That fault has its own finding, and waiting for the replica would not help.
 func (snap Snapshot) isLagExplained(node metadata.NodeID, part *metadata.Partition) bool {
 	name, leader := PartitionName(part), snap.Leader(part.RaftGroup).Node
 	if i := snap.faults.at(faultLocation{node: leader, partition: name}); i >= 0 && snap.faults.problems[i].isDamage() {

@@ -23,8 +23,8 @@ func (s *Security) scramAccount(user string) accountCheck {
 }
 
 // CheckRevoked returns an error if the user of the latest login has been deleted, even if the name
-// is in use again, or if its delegation token or the CA of its certificate is no longer valid. It is
-// safe to call from any goroutine. s may be nil.
+// is in use again, or if its delegation token or the CA of its certificate is no longer valid. It
+// is safe to call from any goroutine. s may be nil.
 func (s *Session) CheckRevoked() error {
 	if s == nil {
 		return nil

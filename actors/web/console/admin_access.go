@@ -232,8 +232,8 @@ func deleteUser(ctx context.Context, client *userClient, r *http.Request) (strin
 	}
 
 	if client.principal == (authz.Principal{Type: "User", Name: name}) {
-		return "", badInput("cannot delete your own user, because the connection would close before its " +
-			"delegation tokens are revoked: log in as another user")
+		return "", badInput("cannot delete your own user, because the connection would close before all " +
+			"of its passwords are deleted: log in as another user")
 	}
 
 	for _, c := range credentials {
@@ -244,29 +244,5 @@ func deleteUser(ctx context.Context, client *userClient, r *http.Request) (strin
 		}
 	}
 
-	// Do this last, because the user can create tokens until it is deleted.
-	if err := revokeUserTokens(ctx, client, name); err != nil {
-		return "", httpError{
-			status: httpStatusOf(err),
-			text: "deleted the user, but failed to revoke its delegation tokens (" +
-				formatError(err) + "): run troupe token expire --owner NAME",
-		}
-	}
-
 	return accessURL, nil
-}
-
-// revokeUserTokens revokes the tokens of the named user that the client may describe. Tokens remain
-// only if an older node handled the user's deletion.
-func revokeUserTokens(ctx context.Context, client *userClient, name string) error {
-	held, _, err := client.UserTokens(ctx, kadm.Principal{Type: "User", Name: name})
-	// An anonymous client receives the second error even if tokens are disabled.
-	if errors.Is(err, kerr.DelegationTokenAuthDisabled) || errors.Is(err, kerr.DelegationTokenRequestNotAllowed) {
-		return nil
-	}
-
-	for _, token := range held {
-		err = cmp.Or(err, client.RevokeToken(ctx, token))
-	}
-	return err
 }

@@ -51,8 +51,8 @@ func (a *Approval) FinishPlan() error {
 	return Failure{errors.New("nothing was changed: rerun with --yes to apply this plan")}
 }
 
-// NoteCluster writes the address on which c acts to standard error, because a forgotten variable or
-// profile can select another cluster. It does nothing if c is nil or has no connection flags.
+// NoteCluster writes the address on which c acts to standard error, because an overlooked variable
+// or profile can select another cluster. It does nothing if c is nil or has no connection flags.
 func NoteCluster(c *cobra.Command) {
 	if c == nil || c.Flag("config-opt") == nil {
 		return

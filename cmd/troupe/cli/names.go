@@ -39,8 +39,8 @@ func CompleteNames[M ~map[string]V, V any](
 	return Completions(names, err)
 }
 
-// Completions returns the result of a lookup for shell completion. It omits names that are unsafe to
-// print, because an escaped name would not select the original.
+// Completions returns the result of a lookup for shell completion. It omits names that are unsafe
+// to print, because an escaped name would not select the original.
 func Completions(names []string, err error) ([]string, cobra.ShellCompDirective) {
 	if err != nil {
 		return nil, cobra.ShellCompDirectiveError

@@ -188,7 +188,8 @@ func (t *Tool) configuredSettings() (settings, error) {
 var addressSettings = []string{"bootstrap.servers", "admin.url", "schema.registry.url"}
 
 // checkProfileAddresses returns an error if a variable would redirect a command from the cluster of
-// its --profile. Ignoring the variable would still send the environment's credentials to that cluster.
+// its --profile. Ignoring the variable would still send the environment's credentials to that
+// cluster.
 func (t *Tool) checkProfileAddresses(profile, variables, flags settings) error {
 	sorted := func(list string) []string { return slices.Sorted(slices.Values(splitAddresses(list))) }
 
@@ -212,7 +213,8 @@ func (t *Tool) checkProfileAddresses(profile, variables, flags settings) error {
 	return nil
 }
 
-// shortVariables maps settings to variables that take precedence over those with the prefix TROUPE_X_.
+// shortVariables maps settings to variables that take precedence over those with the prefix
+// TROUPE_X_.
 var shortVariables = map[string]string{
 	"bootstrap.servers": "TROUPE_BROKERS", "admin.url": "TROUPE_ADMIN_ADDRESS", "admin.token": "TROUPE_ADMIN_TOKEN",
 }

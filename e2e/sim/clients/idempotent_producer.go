@@ -127,8 +127,8 @@ func (p *idempotentProducer) sendUntilAcked(window []*pendingBatch) bool {
 	return true
 }
 
-// sendAfter pipelines b after the batches in flight, and reports whether it was sent. A client whose
-// leader or connection has changed starts again with the partition's oldest batch instead.
+// sendAfter pipelines b after the batches in flight, and reports whether it was sent. A client
+// whose leader or connection has changed starts again with the partition's oldest batch instead.
 func (p *idempotentProducer) sendAfter(inFlight []*pendingBatch, b *pendingBatch) bool {
 	if i := slices.IndexFunc(inFlight, b.hasSamePartition); i >= 0 {
 		leader, ok := p.Leaders[b.partition]

@@ -156,7 +156,8 @@ func (m *Monitor) publish(input func()) {
 }
 
 // fenceSeparatedPeers marks the peers with another history as stale in an unpublished view, so that
-// this node sends them no clients. A side without a metadata leader lets its clients find the other.
+// this node sends them no clients. A side without a metadata leader lets its clients find the
+// other.
 func (m *Monitor) fenceSeparatedPeers(v *nodehealth.View) {
 	for _, separation := range m.node.Separations() {
 		if s := v.Of(separation.Peer.Node); s.Alive() && m.node.MetaLeader() >= 0 {

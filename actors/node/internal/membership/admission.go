@@ -90,7 +90,8 @@ func (m *Manager) admitNode(_ metadata.NodeID, req joinRequest) (joinResponse, e
 	case m.nodeCtx.Image().ClusterID == "" || self.BootstrapMembers == nil:
 		return joinResponse{RetryReason: "the cluster has not formed yet"}, nil
 	case len(m.nodeCtx.Separations()) > 0:
-		// A retired disk discards its data when it is admitted, and a new disk could connect both sides.
+		// A retired disk discards its data when it is admitted, and a new disk could connect both
+		// sides.
 		return joinResponse{RetryReason: "the histories of the members have diverged: declare all disks of one side " +
 			"lost, as troupe cluster status describes"}, nil
 	case m.detectClone(req.Node.ID, req.Node.Incarnation, req.RunID).Clone:

@@ -20,8 +20,8 @@ import (
 
 var errSeparated = errors.New("the nodes have seen different histories of a data directory")
 
-// checkHistories returns errSeparated if a peer has seen another history than this node. remote holds
-// the peer's records.
+// checkHistories returns errSeparated if a peer has seen another history than this node. remote
+// holds the peer's records.
 func (m *Manager) checkHistories(peer storage.Disk, remote runRecords) error {
 	separations := m.nodeCtx.Identity().Separations
 	if slices.ContainsFunc(separations, func(s storage.Separation) bool { return s.Peer == peer && !s.LogsAgreed() }) {

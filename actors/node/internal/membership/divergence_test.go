@@ -16,8 +16,8 @@ var (
 	copyRecord     = recordOf(160, runStart(1, 30, 0), runStart(2, 31, 150))
 )
 
-// newVoter returns node 1 of five voters, which has seen the disk of node 3 only before it was copied.
-// The incarnation of node 3 is 7, and that of any other peer is its ID.
+// newVoter returns node 1 of five voters, which has seen the disk of node 3 only before it was
+// copied. The incarnation of node 3 is 7, and that of any other peer is its ID.
 func newVoter(t *testing.T) *Manager {
 	m, _ := newMember(nil)
 	image := m.nodeCtx.Image()
@@ -33,7 +33,8 @@ func newVoter(t *testing.T) *Manager {
 	return m
 }
 
-// meet checks a peer that has a record of node 3's disk, and reports whether they may exchange messages.
+// meet checks a peer that has a record of node 3's disk, and reports whether they may exchange
+// messages.
 func meet(t *testing.T, m *Manager, peer metadata.NodeID, record runRecord) bool {
 	t.Helper()
 	run := storage.Run{Incarnation: uint64(peer), Number: 1, ID: 100 + uint64(peer)}

@@ -86,7 +86,7 @@ func setHistory(id *storage.Node, n metadata.NodeID, history []storage.RunStart)
 }
 
 // adoptRecords adopts the later records of an accepted peer, including that of its own run. A node
-// that has missed both histories of a disk thus joins the first side that it meets. Otherwise, it
+// that has missed both histories of a disk thus joins the first side to connect. Otherwise, it
 // would carry the entries of one side to the other.
 func (m *Manager) adoptRecords(peer metadata.NodeID, run storage.Run, remote runRecords) error {
 	local := m.knownRuns()
@@ -107,8 +107,8 @@ func (m *Manager) adoptRecords(peer metadata.NodeID, run storage.Run, remote run
 		case isNewDisk, isLaterRun, lacksHistory:
 			newRuns[n] = record
 		case known.ID == latest.ID && known.DurableVersion < latest.DurableVersion:
-			// The progress of a connected node is persisted with its reports, so that a slow disk does
-			// not delay a reconnection.
+			// The progress of a connected node is persisted with its reports, so that a slow disk
+			// does not delay a reconnection.
 			m.peerRuns.recordProgress(n, latest)
 			hasUnreportedProgress = hasUnreportedProgress || n != peer && !m.nodeCtx.Transport.Up(n)
 		}

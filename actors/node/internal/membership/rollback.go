@@ -82,8 +82,8 @@ type peerRuns struct {
 	mu sync.Mutex
 	// runs holds the last run of each peer's history, with its highest known version.
 	runs map[metadata.NodeID]storage.Run
-	// accepted holds the last run that passed its check. It is neither persisted nor relayed, because
-	// another peer can still reject it, and it would then look like a second history.
+	// accepted holds the last run that passed its check. It is neither persisted nor relayed,
+	// because another peer can still reject it, and it would then look like a second history.
 	accepted map[metadata.NodeID]storage.Run
 }
 
@@ -222,8 +222,8 @@ func (m *Manager) handleRunCheck(from metadata.NodeID, req runCheckRequest, repl
 	}
 }
 
-// checkPeerRun checks that a peer's disk is neither cloned nor rolled back, and that both nodes have
-// seen the same histories.
+// checkPeerRun checks that a peer's disk is neither cloned nor rolled back, and that both nodes
+// have seen the same histories.
 func (m *Manager) checkPeerRun(from metadata.NodeID, req runCheckRequest) (runCheckResponse, error) {
 	resp := runCheckResponse{RunID: req.Report.ID, Responder: m.newRunReport(), Known: new(m.knownRuns())}
 
@@ -257,8 +257,8 @@ func (m *Manager) checkPeerRun(from metadata.NodeID, req runCheckRequest) (runCh
 	return resp, err
 }
 
-// acceptRun checks a peer's run and records, and adopts them. rollback is the evidence, if any, that
-// the run is rolled back and has not been used. err is errSeparated or a fatal write error.
+// acceptRun checks a peer's run and records, and adopts them. rollback is the evidence, if any,
+// that the run is rolled back and has not been used. err is errSeparated or a fatal write error.
 func (m *Manager) acceptRun(peer metadata.NodeID, report runReport, remote runRecords) (rollback, err error) {
 	m.acceptMu.Lock()
 	defer m.acceptMu.Unlock()
@@ -271,8 +271,8 @@ func (m *Manager) acceptRun(peer metadata.NodeID, report runReport, remote runRe
 	}
 	m.peerRuns.accept(peer, report.Run)
 
-	// The peer starts to acknowledge writes after its check. If its run were only in memory, a power
-	// loss in the whole cluster would erase the evidence of a later rollback.
+	// The peer starts to acknowledge writes after its check. If its run were only in memory, a
+	// power loss in the whole cluster would erase the evidence of a later rollback.
 	err = m.adoptRecords(peer, report.Run, remote)
 	if err != nil {
 		m.nodeCtx.FatalUnlessStopping(err)
@@ -311,8 +311,8 @@ func (m *Manager) checkRun(peer metadata.NodeID) (rollback string, err error) {
 
 	known := *cmp.Or(resp.Known, &runRecords{})
 	if resp.RollbackReason != "" && isCurrentRun {
-		// Another peer may have accepted this run since the request. The disk is then in use, and must
-		// not be retired.
+		// Another peer may have accepted this run since the request. The disk is then in use, and
+		// must not be retired.
 		if err := m.checkHistories(resp.Responder.disk(peer), known); err != nil {
 			return "", err
 		}

@@ -13,13 +13,13 @@ import (
 	"github.com/troupe-mq/troupe/storage/iosched"
 )
 
-// A replica that cannot open is rebuilt if another member has deleted the damaged entries. A rebuild
-// discards the replica, which may hold the only intact copy of other entries (invariant 24), so that
-// member first verifies its entire log.
+// A replica that cannot open is rebuilt if another member has deleted the corrupt entries. A
+// rebuild discards the replica, which may hold the only intact copy of other entries (invariant
+// 24), so that member first verifies its entire log.
 //
-// A running replica is never rebuilt (invariant 28). Nothing reserves the answer that the group can
-// spare it, so two voters could receive it together and leave no quorum. A replica that cannot open
-// has no vote to lose.
+// A running replica is never rebuilt (invariant 28). The check that the group can spare it is
+// not replicated, so two voters could pass it concurrently and leave no quorum. A replica that
+// cannot open has no vote to lose.
 
 const (
 	// maxRebuildChecks limits the concurrent checks, each of which makes a peer read a log.
@@ -28,8 +28,8 @@ const (
 	logCheckBytes = 16 << 20
 )
 
-// rebuildIfDeleted quarantines the task's replica if a node in deletedOn can rebuild it, and reports
-// whether it did. It checks each node once per round.
+// rebuildIfDeleted quarantines the task's replica if a node in deletedOn can rebuild it, and
+// reports whether it did. It checks each node once per round.
 func (t *repairTask) rebuildIfDeleted(cause error) bool {
 	mgr, nodes := t.mgr, t.deletedOn
 	t.deletedOn = nil

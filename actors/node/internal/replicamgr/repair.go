@@ -62,7 +62,8 @@ type repairTask struct {
 	job *repairJob
 
 	timeouts map[metadata.NodeID]time.Duration // of the sources that have failed to respond
-	// deletedOn lists the nodes that have replied in this round that they deleted a damaged entry.
+	// deletedOn lists the nodes that have replied in this round that they deleted a requested
+	// entry.
 	deletedOn []metadata.NodeID
 }
 
@@ -142,8 +143,9 @@ func (mgr *Manager) isOnlyMember(s storage.RaftGroupID) bool {
 	return mgr.nodeCtx.Members(s) != nil && len(mgr.otherMembers(s)) == 0
 }
 
-// repairFrom requests every damaged entry once from a member, until it fails to respond or its copy
-// cannot be written. The member has no intact copy of a remaining entry unless an obstacle covers it.
+// repairFrom requests every corrupt entry once from a member, until it fails to respond or its copy
+// cannot be written. The member has no intact copy of a remaining entry unless an obstacle covers
+// it.
 func (t *repairTask) repairFrom(source replica.Member) (obstacles []obstacle) {
 	for next := uint64(0); ; {
 		f, _ := t.mgr.repairs.find(t.job.replica, next, maxIndex)

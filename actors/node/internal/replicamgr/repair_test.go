@@ -37,8 +37,8 @@ func (r *steppedRuntime) Wait(d time.Duration, channels ...<-chan struct{}) int 
 	return -1
 }
 
-// repairNode is a node with one stored replica of repairGroup, whose other members are down. Package
-// e2e/sim tests the repairs between nodes.
+// repairNode is a node with one stored replica of repairGroup, whose other members are down.
+// Package e2e/sim tests the repairs between nodes.
 type repairNode struct {
 	mgr   *Manager
 	disk  *memory.Store

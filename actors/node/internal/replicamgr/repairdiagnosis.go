@@ -9,7 +9,7 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// This file decides what the faults that a repair leaves are waiting for. See faultState.
+// This file sets the state of the faults that a round of requests has not repaired.
 
 // diagnoseFaults updates the states of the faults that a round has left, given its start and its
 // obstacles.
@@ -75,13 +75,14 @@ func (t *repairTask) transition(f *fault, d diagnosis, ref *replica.Ref) {
 func releaseUnneededEntries(ref *replica.Ref, d *storage.Damage) {
 	switch v := ref.View(); {
 	case ref.RaftGroup == metadata.MetaRaftGroup:
-		// A snapshot can replace them. Without a leader, a member may need earlier entries in order to
-		// open. The new log start needs an intact term, so it is the entry after the damage.
+		// A snapshot can replace them. Without a leader, a member may need earlier entries in order
+		// to open. The new log start needs an intact term, so it is the entry after the damage.
 		if v.Leader != 0 {
 			ref.Send(&replica.DiscardEntries{Index: d.Last + 1})
 		}
 	case v.Role == replica.Leader:
-		// Otherwise, damage that the operator has trimmed would remain until the next erasure pass.
+		// Otherwise, corrupt entries that the operator has trimmed would remain until the next
+		// erasure pass.
 		if index, err := v.ObsoleteIndex(); err == nil && index > 0 {
 			ref.Send(&replica.ReleaseEntries{Index: index})
 		}

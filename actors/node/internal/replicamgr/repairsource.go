@@ -12,7 +12,7 @@ import (
 // repair in order to open, none of them is.
 //
 // A response without entries starts at the next entry that this node may have. It skips only
-// entries that are certain to be absent or damaged, because the status can then advise to give up
+// entries that are certain to be absent or corrupt, because the status can then advise to give up
 // their records.
 func (mgr *Manager) readForRepair(p *raft.ChunkRequest, maxBytes uint64) *raft.Chunk {
 	c := &raft.Chunk{RaftGroup: p.RaftGroup, To: p.From, Stream: p.Stream, First: p.Next, Unavailable: true}

@@ -17,8 +17,8 @@ const (
 	// salvageRemedy is the advice for corrupt data that has no other copy.
 	salvageRemedy = "restore the files, or stop the node and recover the intact records with `troupe salvage`"
 
-	// replicatedRemedy is the advice if no other member has the data either. Salvage would discard the
-	// replica and leave it to them.
+	// replicatedRemedy is the advice if no other member has the data either. Salvage would discard
+	// the replica and leave it to them.
 	replicatedRemedy = "no other replica has an intact copy; restore the files, or follow the runbook corrupt-log"
 
 	// uploadedRemedy is the advice if the records are also in the object store.

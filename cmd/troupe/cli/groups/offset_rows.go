@@ -124,8 +124,8 @@ func parseOffsetRow(cells, columns []string) (row OffsetRow, err error) {
 // split at. It includes the quote so that no ID equals the quoted form of another.
 var formulaOrQuote = regexp.MustCompile(`(^|;) *[-=+@"]`)
 
-// QuoteGroup returns the cell for a group ID in an offset file. An ID that a spreadsheet or a terminal
-// would interpret becomes a Go string literal, which ParseOffsetRows converts back.
+// QuoteGroup returns the cell for a group ID in an offset file. An ID that a spreadsheet or a
+// terminal would interpret becomes a Go string literal, which ParseOffsetRows converts back.
 func QuoteGroup(id string) string {
 	if formulaOrQuote.MatchString(id) || cli.EscapeNonPrintable(id) != id {
 		return strconv.Quote(id)

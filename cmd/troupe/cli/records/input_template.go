@@ -100,8 +100,8 @@ func newTemplateSource(in io.Reader, format string, raw, tombstones bool) (recor
 	}, nil
 }
 
-// checkTimestamp rejects a %d that is out of range or in another unit than milliseconds. Seconds would
-// date the record 1970, and retention would delete it.
+// checkTimestamp rejects a %d that is out of range or in another unit than milliseconds. Seconds
+// would date the record 1970, and retention would delete it.
 func (t template) checkTimestamp(timestamp time.Time) error {
 	isNumber := !strings.Contains(t.text, "%d{go")
 	if unit, meant, ok := timetext.LikelyUnit(timestamp.UnixMilli()); ok && isNumber {
@@ -168,8 +168,9 @@ func (t template) newRowReader(
 // quotedCell matches a quoted CSV cell, or its start if a separator or a line break has split it.
 var quotedCell = regexp.MustCompile(`^"([^"]|"")*"?$`)
 
-// hasQuotedCell reports whether a field of r is a CSV cell whose quotes are not part of its content. A
-// JSON string without separators is not such a cell, because a schema requires its quotes.
+// hasQuotedCell reports whether a field of r is a CSV cell whose quotes are not part of its
+// content. A JSON string without separators is not such a cell, because a schema requires its
+// quotes.
 func hasQuotedCell(r *kgo.Record, separators string) bool {
 	for _, field := range [][]byte{[]byte(r.Topic), r.Key, r.Value} {
 		if quotedCell.Match(field) && (!json.Valid(field) || bytes.ContainsAny(field, separators)) {

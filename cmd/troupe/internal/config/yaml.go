@@ -84,11 +84,13 @@ func flatten(prefix string, fields map[string]yamlValue, emit func(name, value s
 	}
 }
 
-// multilineSetting matches the settings that hold PEM blocks or login modules, with any listener prefix.
+// multilineSetting matches the settings that hold PEM blocks or login modules, with any listener
+// prefix.
 var multilineSetting = regexp.MustCompile(
 	`(^|\.)(ssl\.truststore\.certificates|ssl\.keystore\.certificate\.chain|sasl\.jaas\.config)$`)
 
-// splitName matches a distinguished name that YAML has split at its commas, as in [User:CN=bob,O=Acme].
+// splitName matches a distinguished name that YAML has split at its commas, as in
+// [User:CN=bob,O=Acme].
 var splitName = regexp.MustCompile(`=[^;]*(;[\w.]+=[^;]*)+`)
 
 // joinList joins the items of a list with the separator of the named setting.
