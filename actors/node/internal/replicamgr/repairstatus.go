@@ -80,8 +80,9 @@ func (mgr *Manager) describeOffsets(j *repairJob, d *storage.Damage) string {
 
 	ref := mgr.runningReplica(j.raftGroup, j.replica)
 	if ref == nil {
+		// A replica replays only the entries after its checkpoint. It may be about to open.
 		checkpoint, err := mgr.Disk.Checkpoint(j.replica)
-		if err != nil {
+		if err != nil || d.Last <= checkpoint.Index {
 			return ""
 		}
 		_, highWatermark, err := commitPosition(storage.State{}, checkpoint, nil)
