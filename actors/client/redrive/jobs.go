@@ -1,9 +1,10 @@
 package redrive
 
 import (
+	"cmp"
 	"context"
 	"errors"
-	"maps"
+	"slices"
 	"sync"
 	"time"
 
@@ -42,7 +43,8 @@ const maxRunningJobs, maxRetainedJobs = 4, 32
 // Errors returned by Start.
 var (
 	ErrAlreadyRunning = errors.New("a redrive is already running for this group")
-	ErrBusy           = errors.New("this node is running too many redrives or is stopping: try another node")
+	ErrBusy           = errors.New("this node has no free redrive slot for you, or is stopping: " +
+		"wait for a redrive to end, or try another node")
 )
 
 // Start runs o in the background, replacing owner's previous job for the group. If Start succeeds,
@@ -51,7 +53,7 @@ func (j *Jobs) Start(owner string, c Client, o Request) error {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 
-	if err := j.admitLocked(o.Group); err != nil {
+	if err := j.admitLocked(owner, o.Group); err != nil {
 		return err
 	}
 
@@ -69,35 +71,55 @@ func (j *Jobs) Start(owner string, c Client, o Request) error {
 	return nil
 }
 
-// admitLocked checks the job limits and evicts the oldest finished job if necessary. The caller
-// must hold j.mu.
-func (j *Jobs) admitLocked(group string) error {
+// admitLocked checks the job limits and evicts a finished job if necessary. The caller must hold
+// j.mu.
+func (j *Jobs) admitLocked(owner, group string) error {
 	if j.reserved[group] {
 		return ErrAlreadyRunning
 	}
 
-	running := 0
-	var oldest *job
-	for _, entry := range j.all {
-		switch {
-		case entry.Ended.IsZero() && entry.Group == group:
+	free, owned := maxRunningJobs, 0
+	for key, entry := range j.all {
+		if !entry.Ended.IsZero() {
+			continue
+		}
+		if key.group == group {
 			return ErrAlreadyRunning
-		case entry.Ended.IsZero():
-			running++
-		case oldest == nil || entry.Ended.Before(oldest.Ended):
-			oldest = entry
+		}
+		free--
+		if key.owner == owner {
+			owned++
 		}
 	}
 
+	// An owner runs at most half of the jobs that the other owners leave, so only an owner without
+	// a job can take the last slot.
 	switch {
-	case j.closed || running >= maxRunningJobs:
+	case j.closed || owned >= free:
 		return ErrBusy
 	case j.all == nil:
 		j.all = map[jobKey]*job{}
 	case len(j.all) >= maxRetainedJobs:
-		maps.DeleteFunc(j.all, func(_ jobKey, entry *job) bool { return entry == oldest })
+		j.evictLocked()
 	}
 	return nil
+}
+
+// evictLocked deletes the oldest finished job of the owner that has the most. The caller must hold
+// j.mu.
+func (j *Jobs) evictLocked() {
+	var finished []jobKey
+	countByOwner := map[string]int{}
+	for key, entry := range j.all {
+		if !entry.Ended.IsZero() {
+			finished = append(finished, key)
+			countByOwner[key.owner]++
+		}
+	}
+
+	delete(j.all, slices.MinFunc(finished, func(a, b jobKey) int {
+		return cmp.Or(countByOwner[b.owner]-countByOwner[a.owner], j.all[a].Ended.Compare(j.all[b].Ended))
+	}))
 }
 
 func (j *Jobs) setStatus(entry *job, status Job) {

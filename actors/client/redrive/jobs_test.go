@@ -50,19 +50,33 @@ func TestJobsLimitsAndOwnership(t *testing.T) {
 	begin := func(owner string, group int) error {
 		return jobs.Start(owner, newUnreachableClient(t), Request{Group: fmt.Sprint(group), Spans: []Span{{Upto: 1}}})
 	}
-	for i := range 2 * maxRetainedJobs { // empty jobs finish immediately
-		if err := jobs.Start("a", newUnreachableClient(t), Request{Group: fmt.Sprint("done", i)}); err != nil {
+	finish := func(owner, group string) { // An empty job finishes immediately.
+		if err := jobs.Start(owner, newUnreachableClient(t), Request{Group: group}); err != nil {
 			t.Fatal(err)
 		}
 		jobs.running.Wait()
 	}
-	for group := range maxRunningJobs {
-		if err := begin("a", group); err != nil {
-			t.Fatal(err)
-		}
+
+	finish("b", "oldest")
+	for i := range 2 * maxRetainedJobs {
+		finish("a", fmt.Sprint("done", i))
 	}
-	if twice, more := begin("b", 0), begin("a", maxRunningJobs); twice != ErrAlreadyRunning || more != ErrBusy {
-		t.Errorf("got %v and %v, want ErrAlreadyRunning and ErrBusy", twice, more)
+	if jobs.Get("b", "oldest") == nil {
+		t.Error("the jobs of one owner evicted the only result of another")
+	}
+
+	for _, step := range []struct {
+		owner string
+		group int
+		want  error
+	}{
+		{"a", 0, nil}, {"a", 1, nil}, {"a", 2, ErrBusy},
+		{"b", 0, ErrAlreadyRunning}, {"b", 2, nil}, {"b", 3, ErrBusy},
+		{"c", 3, nil}, {"d", 4, ErrBusy},
+	} {
+		if err := begin(step.owner, step.group); err != step.want {
+			t.Errorf("%s starts a job for group %d: got %v, want %v", step.owner, step.group, err, step.want)
+		}
 	}
 	if jobs.Get("b", "0") != nil || len(jobs.all) > maxRetainedJobs {
 		t.Errorf("got job %+v for another owner and %d retained jobs, want nil and at most maxRetainedJobs",
