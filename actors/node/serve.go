@@ -15,6 +15,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/node/internal/sharemgr"
 	"github.com/troupe-mq/troupe/actors/node/internal/txnmgr"
 	"github.com/troupe-mq/troupe/actors/security/authn"
+	"github.com/troupe-mq/troupe/actors/sharepartition"
 	"github.com/troupe-mq/troupe/actors/topicadmin"
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/protocol/batch"
@@ -185,7 +186,10 @@ func (b *builder) openCoordinators() error {
 		SyncMetadata: b.meta.Sync,
 		Tracer:       b.config.Tracer,
 	})
-	b.register(component{name: "share groups", rpcs: b.shares.RegisterRPCs, close: withoutError(b.shares.Close)})
+	b.register(component{
+		name: "share groups", rpcs: b.shares.RegisterRPCs,
+		runAsMember: tasks{b.shares.RunDeadLetterResumption}, close: withoutError(b.shares.Close),
+	})
 	return nil
 }
 
@@ -205,6 +209,10 @@ func (c internalClient) Append(topic string, partition int32, b batch.Batch, don
 
 func (c internalClient) CreateTopic(ctx context.Context, topic string, settings map[string]string) error {
 	return topicadmin.Ensure(ctx, c, topic, settings)
+}
+
+func (c internalClient) ShareGroupSettings(group string) sharepartition.Settings {
+	return handler.ShareGroupSettings(c, group)
 }
 
 // coordinators exposes the node's coordinators to the replica manager.

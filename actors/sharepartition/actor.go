@@ -114,6 +114,8 @@ func (a *actor) HandleBatch(messages []any) {
 			a.onSeekResult(m)
 		case *deadLetterResult:
 			a.onDeadLetterResult(now, m)
+		case resumeRequested:
+			a.onResumeRequested(m)
 		case memberLeft:
 			if a.isLoaded() {
 				a.delivery.Release(now, m.member)
@@ -221,10 +223,15 @@ func (a *actor) handleRequest(now int64, r request) {
 		r.run(now, a)
 	default:
 		r.onNotReady(a)
-		if a.phase == phaseUnloaded {
-			a.phase = phaseLoading
-			a.sendStateCommand(sharestate.Read, sharestate.State{LeaderEpoch: a.epoch})
-		}
+		a.loadStateIfUnloaded()
+	}
+}
+
+// loadStateIfUnloaded starts reading the persisted state. The replica must be the leader.
+func (a *actor) loadStateIfUnloaded() {
+	if a.phase == phaseUnloaded {
+		a.phase = phaseLoading
+		a.sendStateCommand(sharestate.Read, sharestate.State{LeaderEpoch: a.epoch})
 	}
 }
 

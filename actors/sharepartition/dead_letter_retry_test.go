@@ -81,6 +81,30 @@ func TestDeadLetterIsRetriedAfterMembersLeave(t *testing.T) {
 	}
 }
 
+func TestDeadLettersResumeWithoutMember(t *testing.T) {
+	t.Parallel()
+	d := newTestHost(t)
+	d.produce(1)
+	state := d.execute(sharestate.Read)
+	state.Snapshot = sharedelivery.Snapshot{Batches: []sharedelivery.Batch{{State: sharedelivery.Archiving, Count: 1}}}
+	written := make(chan *kerr.Error, 1)
+	d.executeStateCommand(sharestate.Command{Op: sharestate.Write, Key: d.target.Key, State: state},
+		func(_ sharestate.State, err *kerr.Error) { written <- err })
+	if err := <-written; err != nil {
+		t.Fatal(err)
+	}
+
+	// The second call must not start another actor, which would fence the first.
+	for range 2 {
+		d.ResumeDeadLetters([]Target{d.target}, func(string) Settings { return d.settings() })
+	}
+	d.finishDeadLetterWrite(deadletter.Result{Upto: 1})
+	d.awaitNoActors()
+	if start := d.execute(sharestate.Describe).Start; start != 1 || d.started != 1 {
+		t.Errorf("got start offset %d after %d actors, want 1 after 1", start, d.started)
+	}
+}
+
 func TestDeadLetterRetriesEndWithTheirState(t *testing.T) {
 	t.Parallel()
 	for name, end := range map[string]func(*testHost){

@@ -1,15 +1,9 @@
 package sharepartition
 
 import (
-	"strconv"
-
 	"github.com/troupe-mq/troupe/protocol/batch"
 	"github.com/troupe-mq/troupe/protocol/sharedelivery"
 )
-
-// TimeHeader is the record header that sets the earliest delivery time for share groups, in decimal
-// Unix milliseconds. Other consumers receive the record immediately.
-const TimeHeader = "troupe.delivery.time.ms"
 
 // maxDeliveryTimesPerScan limits the delayed records collected in one scan of a batch.
 const maxDeliveryTimesPerScan = 4096
@@ -23,8 +17,8 @@ func scanDeliveryTimes(now int64, delivery *sharedelivery.Partition, b batch.Bat
 	}
 
 	var times []sharedelivery.DeliveryTime
-	err := b.Headers(TimeHeader, func(offset int64, value []byte) bool {
-		at := parseDeliveryTime(value)
+	err := b.Headers(batch.DeliveryTimeHeader, func(offset int64, value []byte) bool {
+		at := batch.ParseDeliveryTime(value)
 		if at == 0 || offset < from {
 			return true
 		}
@@ -42,10 +36,4 @@ func scanDeliveryTimes(now int64, delivery *sharedelivery.Partition, b batch.Bat
 
 	delivery.SetDeliveryTimes(now, from, upto, times)
 	return upto
-}
-
-// parseDeliveryTime parses a TimeHeader value. It returns 0 if the value is malformed or negative.
-func parseDeliveryTime(value []byte) int64 {
-	ms, _ := strconv.ParseInt(string(value), 10, 64)
-	return max(ms, 0)
 }

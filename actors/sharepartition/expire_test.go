@@ -68,7 +68,7 @@ func TestCloseDeliveryTimesShareTimer(t *testing.T) {
 	var records []batch.Record
 	for i := range int64(20) {
 		due := strconv.AppendInt(nil, clock.Now().UnixMilli()+5+i, 10)
-		records = append(records, batch.Record{Headers: []batch.Header{{Key: TimeHeader, Value: due}}})
+		records = append(records, batch.Record{Headers: []batch.Header{{Key: batch.DeliveryTimeHeader, Value: due}}})
 	}
 	d.produceEntry(records)
 	d.join("a")

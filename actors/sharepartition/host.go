@@ -193,6 +193,16 @@ func (h *Host) getOrSpawnLocked(target Target, member string) (*actorHandle, err
 		handle.Send(closeRequested{}) // the replica was removed from this node and recreated
 	}
 
+	handle, err := h.spawnLocked(target)
+	if err != nil {
+		return nil, err
+	}
+	local.actors[target.Key] = handle
+	return handle, nil
+}
+
+// spawnLocked starts an actor for target. The caller must hold h.mu.
+func (h *Host) spawnLocked(target Target) (*actorHandle, error) {
 	h.started++
 	p := &actor{
 		host:     h,
@@ -210,10 +220,7 @@ func (h *Host) getOrSpawnLocked(target Target, member string) (*actorHandle, err
 	p.send = address.Send
 	h.running[p] = address
 	p.unwatch = target.Replica.Watch(func() { address.Send(viewChanged{}) })
-
-	handle := &actorHandle{Address: address, actor: p, unused: true}
-	local.actors[target.Key] = handle
-	return handle, nil
+	return &actorHandle{Address: address, actor: p, unused: true}, nil
 }
 
 // RemoveRaftGroup stops the actors of a partition that was deleted or moved, without waiting for

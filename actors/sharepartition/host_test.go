@@ -529,11 +529,11 @@ func TestDelayedDelivery(t *testing.T) {
 	d.options.Runtime = clock
 	at := func(ms int64) batch.Record {
 		return batch.Record{
-			Headers: []batch.Header{{Key: "other"}, {Key: TimeHeader, Value: strconv.AppendInt(nil, ms, 10)}},
+			Headers: []batch.Header{{Key: "other"}, {Key: batch.DeliveryTimeHeader, Value: strconv.AppendInt(nil, ms, 10)}},
 		}
 	}
 	due := clock.Now().Add(200 * time.Millisecond).UnixMilli()
-	never := batch.Record{Headers: []batch.Header{{Key: TimeHeader, Value: []byte("soon")}}}
+	never := batch.Record{Headers: []batch.Header{{Key: batch.DeliveryTimeHeader, Value: []byte("soon")}}}
 	done := make(chan replica.AppendResult, 1)
 	d.append([]batch.Record{at(1), at(due), at(math.MaxInt64), never}, func(a replica.AppendResult) { done <- a })
 	<-done
@@ -632,7 +632,7 @@ func TestDelayedRecordsDoNotBlockDelivery(t *testing.T) {
 	next := time.Now().AddDate(1, 0, 0).UnixMilli()
 	late := make([]batch.Record, 5000)
 	for i := range late {
-		late[i].Headers = []batch.Header{{Key: TimeHeader, Value: strconv.AppendInt(nil, next, 10)}}
+		late[i].Headers = []batch.Header{{Key: batch.DeliveryTimeHeader, Value: strconv.AppendInt(nil, next, 10)}}
 	}
 	done := make(chan replica.AppendResult, 1)
 	for range 5 {

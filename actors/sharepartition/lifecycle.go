@@ -2,7 +2,7 @@ package sharepartition
 
 // phase is the actor's progress in loading the persisted share-partition state.
 //
-//	unloaded     -> loading       a request arrives while the replica is the leader
+//	unloaded     -> loading       a request or resumption arrives while the replica is the leader
 //	loading      -> active        the persisted start offset is valid
 //	loading      -> seeking       the start offset must be looked up by timestamp
 //	loading      -> initializing  the start offset is new, or the log was truncated

@@ -130,7 +130,7 @@ func TestLargeStateWritesRateLimited(t *testing.T) {
 // A batch can expand a thousandfold when decompressed, and many groups can scan it concurrently.
 func TestScanDeliveryTimesBoundsMemory(t *testing.T) {
 	const large = 16 << 20
-	late := batch.Header{Key: TimeHeader, Value: strconv.AppendInt(nil, 1000, 10)}
+	late := batch.Header{Key: batch.DeliveryTimeHeader, Value: strconv.AppendInt(nil, 1000, 10)}
 	b, err := batch.Build([]batch.Record{
 		{Value: make([]byte, large)}, {Headers: []batch.Header{{Key: "other"}, late}},
 	}).Recompress(4)

@@ -27,7 +27,8 @@ func TestConsumeFilters(t *testing.T) {
 	for args, want := range map[string]string{
 		"-e --key a": "02", "-e -k a -H source=web": "2", "-e --contains Müller": "0", "-e --grep Mül+er": "0",
 		"-e --field items.sku=2": "1", "-e --since 7h": "124", "--until 3h": "0134", "--since 7h --until 3h": "14",
-		"--since 7h -o 2:end": "24",
+		"--since 7h -o 2:end": "24", "-o @7h:3h": "14", "-o :@3h": "0134", "-o @7h:end": "124",
+		"-o @10h:0s --since 7h --until 3h": "14",
 	} {
 		if got := s.run("", strings.Fields("consume t -f %o "+args)...); got != (commandResult{out: want}) {
 			t.Errorf("consume %s: got %#v, want %q", args, got, want)

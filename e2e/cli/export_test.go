@@ -276,6 +276,8 @@ func TestImportRefusesBeforeWriting(t *testing.T) {
 	for i, c := range []struct{ flags, in, err string }{
 		{"-p 1", export, "the topic has 1 partition, but the export has 2"},
 		{"--set retention.ms=1d", export, "--set retention.ms=-1"},
+		{"--set retention.ms=1d", strings.Replace(export, `"retention.ms":"-1"`, `"retention.ms":"1"`, 1), "immediately"},
+		{"--set retention.ms=-1 --set retention.bytes=1000", export, "can exceed the topic's size limit"},
 		{"--set cleanup.policy=compact", export, "rejects the records without a key"},
 		{"--set cleanup.policy=compact", strings.Replace(export, `"key":null`, `"key":"k"`, 1), "would compact"},
 		{"--set message.timestamp.type=LogAppendTime", export, "would replace the timestamps"},
@@ -305,6 +307,37 @@ func TestImportRefusesBeforeWriting(t *testing.T) {
 		expect{line: "topic import t --append", in: export, err: "1 record written to t, partition 1, offset 1"},
 		expect{line: "topic create one -p 1 --set retention.ms=-1", out: "created"},
 		expect{line: "topic import one --repartition", in: export, err: "1 record written to one, partition 0"},
+	)
+}
+
+func TestImportCreatesTopicThatRetainsRecords(t *testing.T) {
+	s := startRegistryShell(t)
+	const week = 7 * 24 * time.Hour
+	record := fmt.Sprintf(`{"partition":0,"timestamp":%q,"key":"k","value":%q}`,
+		time.Now().Add(-2*week).Format(time.RFC3339), strings.Repeat("x", 2000))
+	exportWith := func(settings string) string {
+		return `{"troupe_export":{"version":1,"partitions":1,"settings":{` + settings + "}}}\n" + record +
+			"\n" + `{"troupe_export_end":{"records":1}}` + "\n"
+	}
+
+	s.mustRun("", "topic create source --set cleanup.policy=compact --set min.compaction.lag.ms=30d "+
+		"--set delete.retention.ms=9d")
+	s.mustRun(record, "produce source -f json")
+	compacted := s.mustRun("", "topic export source")
+	s.checkCommands(
+		expect{line: "topic import compacted", in: compacted},
+		expect{line: "config describe topic compacted", out: "min.compaction.lag.ms 2592000000"},
+		expect{line: "config describe topic compacted", out: "delete.retention.ms 777600000"},
+		expect{line: "topic create eager --set cleanup.policy=compact"},
+		expect{line: "topic import eager", in: compacted, err: "--set min.compaction.lag.ms=2592000000", code: 1},
+
+		// Two weeks of age and one of retention are 1,814,400,000 ms.
+		expect{line: "topic import old", in: exportWith(`"cleanup.policy":"delete","retention.ms":"604800000"`)},
+		expect{line: "config describe topic old", out: "retention.ms 1814"},
+		expect{line: "topic import large", in: exportWith(`"retention.ms":"-1","retention.bytes":"100"`)},
+		expect{line: "config describe topic large", out: "retention.bytes 2129"},
+		expect{line: "topic import unknown", in: exportWith("")},
+		expect{line: "config describe topic unknown", out: "retention.ms -1"},
 	)
 }
 

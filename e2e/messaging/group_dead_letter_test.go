@@ -166,6 +166,7 @@ func TestDeadLettersSurviveFailover(t *testing.T) {
 
 // While the dead-letter topic is unusable, a rejected record stays in the queue, also through a
 // restart of every node. The group continues, and the cluster reports the problem but is healthy.
+// The dead letter is finally written without a member.
 func TestDeadLettersWaitForUsableTopic(t *testing.T) {
 	longtest.Require(t)
 	t.Parallel()
@@ -204,11 +205,12 @@ func TestDeadLettersWaitForUsableTopic(t *testing.T) {
 		return nil
 	})
 
+	process("accepted", kgo.AckAccept)
+	member.Close()
 	for id := 1; id <= 3; id++ {
 		c.Stop(id)
 		c.Restart(id)
 	}
-	process("accepted", kgo.AckAccept)
 
 	enable := []kadm.AlterConfig{{Name: "errors.deadletterqueue.group.enable", Value: new("true")}}
 	altered, err := c.Admin().AlterTopicConfigs(polltest.Context(t), enable, deadLetterTopic)

@@ -10,25 +10,37 @@ type HeaderVisitor struct {
 	Visit func(value []byte)
 }
 
-// peekHeader passes the next header to s.headers if its name matches. It starts after the length of
-// the name and consumes nothing.
-func (s *recordScanner) peekHeader(nameBytes int64) {
-	name := s.headers.Name
-	if nameBytes != int64(len(name)) {
-		return
+// visitHeader notes the next header if it is a delivery time, and passes it to s.headers if its name
+// matches. It starts after the length of the name and consumes nothing.
+func (s *recordScanner) visitHeader(nameBytes int64) {
+	if nameBytes == int64(len(DeliveryTimeHeader)) {
+		if value := s.peekHeader(DeliveryTimeHeader); value != nil {
+			s.deliveryTime = max(s.deliveryTime, ParseDeliveryTime(value))
+		}
 	}
 
+	if s.headers != nil && nameBytes == int64(len(s.headers.Name)) {
+		if value := s.peekHeader(s.headers.Name); value != nil {
+			s.headers.Visit(value)
+		}
+	}
+}
+
+// peekHeader returns the value of the next header, whose name has the length of name. It returns nil
+// if the name differs, or if the value is null or too large.
+func (s *recordScanner) peekHeader(name string) []byte {
 	if maxBytes := len(name) + binary.MaxVarintLen32 + maxHeaderValueBytes; len(s.buf)-s.pos < maxBytes {
 		s.fillBuffer(maxBytes)
 	}
 
 	rest := s.buf[s.pos:]
 	if len(rest) < len(name) || string(rest[:len(name)]) != name {
-		return
+		return nil
 	}
 
 	c := cursor{b: rest[len(name):]}
-	if value := c.bytes(); !c.bad && value != nil && len(value) <= maxHeaderValueBytes {
-		s.headers.Visit(value)
+	if value := c.bytes(); !c.bad && len(value) <= maxHeaderValueBytes {
+		return value
 	}
+	return nil
 }

@@ -129,9 +129,7 @@ func (s *recordScanner) readHeaders(end int64, in *Inspector) {
 			return
 		}
 
-		if s.headers != nil {
-			s.peekHeader(key)
-		}
+		s.visitHeader(key)
 		if in != nil {
 			s.inspectHeader(in, key, end)
 			continue

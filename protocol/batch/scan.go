@@ -35,7 +35,8 @@ type recordScanner struct {
 	key               []byte // key of the last record read
 	wantKeys          bool   // return keys instead of skipping them
 
-	headers *HeaderVisitor // may be nil
+	headers      *HeaderVisitor // may be nil
+	deliveryTime int64          // latest DeliveryTimeHeader since the caller reset it, or 0
 }
 
 var scannerPool = sync.Pool{New: func() any { return &recordScanner{scratch: make([]byte, scanBytes)} }}

@@ -15,6 +15,7 @@ type VerifyOptions struct {
 	// Inclusive timestamp bounds in Unix milliseconds. -1 (no timestamp) is always accepted.
 	MinTimestamp, MaxTimestamp int64
 	MaxDecompressedBytes       int // limit on the decompressed size of the records
+	Delays                     DelayLimit
 	// Inspector, if set, receives the records without a second decompression.
 	Inspector *Inspector
 	Headers   *HeaderVisitor // may be nil
@@ -27,6 +28,7 @@ type RejectReason int8
 const (
 	MissingKey RejectReason = iota + 1 // null key in a compacted topic
 	InvalidTimestamp
+	DelayExceedsRetention // see DelayLimit
 )
 
 // InvalidRecord identifies a rejected record.
@@ -57,6 +59,7 @@ func (b Batch) Verify(d VerifyOptions) (VerifyResult, *protocol.Error) {
 	v := VerifyResult{MaxTimestamp: -1}
 	inspecting := d.Inspector != nil
 	for i := range b.Count() {
+		s.deliveryTime = 0
 		var o RecordInfo
 		if inspecting {
 			o, inspecting = s.inspectRecord(d.Inspector)
@@ -70,7 +73,7 @@ func (b Batch) Verify(d VerifyOptions) (VerifyResult, *protocol.Error) {
 		if s.err != nil {
 			return v, b.toProtocolError(s.err, i)
 		}
-		v.addRecord(i, o, b.BaseTimestamp(), &d)
+		v.addRecord(i, o, b.BaseTimestamp(), s.deliveryTime, &d)
 	}
 
 	s.expectEOF()
@@ -90,9 +93,9 @@ func (b Batch) toProtocolError(err error, at int32) *protocol.Error {
 }
 
 // addRecord checks record i against d and updates the result.
-func (v *VerifyResult) addRecord(i int32, o RecordInfo, base int64, d *VerifyOptions) {
+func (v *VerifyResult) addRecord(i int32, o RecordInfo, base, deliveryTime int64, d *VerifyOptions) {
 	at := saturatingAdd(base, o.Timestamp)
-	fault := d.checkRecord(o, at)
+	fault := d.checkRecord(o, at, deliveryTime)
 	if fault != 0 && len(v.Invalid) < maxInvalidRecords {
 		v.Invalid = append(v.Invalid, InvalidRecord{Index: i, Reason: fault, Timestamp: at})
 	}
@@ -111,12 +114,14 @@ func saturatingAdd(base, delta int64) int64 {
 	return at
 }
 
-func (v *VerifyOptions) checkRecord(o RecordInfo, at int64) RejectReason {
+func (v *VerifyOptions) checkRecord(o RecordInfo, at, deliveryTime int64) RejectReason {
 	switch {
 	case v.RequireKey && o.Key == nil:
 		return MissingKey
 	case at != -1 && (at < v.MinTimestamp || at > v.MaxTimestamp):
 		return InvalidTimestamp
+	case v.Delays.isExceeded(at, deliveryTime):
+		return DelayExceedsRetention
 	}
 	return 0
 }

@@ -80,9 +80,9 @@ func TestGroupSettingsReachStateMachines(t *testing.T) {
 		value int
 		read  func(Cluster) any
 	}{
-		{"share.delivery.count.limit", 7, func(c Cluster) any { return shareGroupSettings(c, "g").MaxDeliveries }},
-		{"share.partition.max.record.locks", 170, func(c Cluster) any { return shareGroupSettings(c, "g").MaxRecords }},
-		{"share.record.lock.duration.ms", 17_000, func(c Cluster) any { return shareGroupSettings(c, "g").LockMS }},
+		{"share.delivery.count.limit", 7, func(c Cluster) any { return ShareGroupSettings(c, "g").MaxDeliveries }},
+		{"share.partition.max.record.locks", 170, func(c Cluster) any { return ShareGroupSettings(c, "g").MaxRecords }},
+		{"share.record.lock.duration.ms", 17_000, func(c Cluster) any { return ShareGroupSettings(c, "g").LockMS }},
 		{"streams.acceptable.recovery.lag", 7, func(c Cluster) any { return env(c).Warmups.AcceptableLag }},
 		{"streams.heartbeat.interval.ms", 7000, func(c Cluster) any { return env(c).HeartbeatIntervalMS }},
 		{"streams.num.standby.replicas", 1, func(c Cluster) any { return env(c).Standbys }},

@@ -62,7 +62,7 @@ func TestShareSettingsReadPaddedStoredValues(t *testing.T) {
 	if err := submitCommand(t.Context(), c, command); err != nil {
 		t.Fatal(err)
 	}
-	if got := shareGroupSettings(c, "g"); !got.ReadCommitted || got.BackoffMS != 50 {
+	if got := ShareGroupSettings(c, "g"); !got.ReadCommitted || got.BackoffMS != 50 {
 		t.Errorf("got %+v, want read_committed and a backoff of 50 ms", got)
 	}
 }

@@ -49,7 +49,7 @@ func TestStaticSettingsAffectHandlers(t *testing.T) {
 	if err := kerr.ErrorForCode(deleted.Topics[0].ErrorCode); err != kerr.TopicDeletionDisabled {
 		t.Errorf("got %v, want TOPIC_DELETION_DISABLED", err)
 	}
-	if got := shareGroupSettings(c, "g").MaxRecords; got != 150 {
+	if got := ShareGroupSettings(c, "g").MaxRecords; got != 150 {
 		t.Errorf("got %d record locks, want 150", got)
 	}
 }

@@ -304,6 +304,7 @@ func (p *produceState) appendPartition(
 	validator.recordErrorBudget = maxRecordErrors - p.recordErrorCount
 	validator.inspector = p.beginSchemaValidation(t)
 	validator.headers = p.call.beginTraceCollection(p.call.pending.Tracer())
+	validator.limitsDelays = true
 	b, err = validator.validate(b)
 	p.recordErrorCount += len(validator.recordErrors)
 	if err != nil {

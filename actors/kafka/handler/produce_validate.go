@@ -36,6 +36,8 @@ type batchValidator struct {
 	recordErrorBudget int                  // maximum number of per-record errors to report
 	inspector         *batch.Inspector     // nil unless schema IDs are validated
 	headers           *batch.HeaderVisitor // nil unless tracing is enabled
+	// limitsDelays is unset for dead letters, which copy the delivery time of an accepted record.
+	limitsDelays bool
 
 	recordErrors []kmsg.ProduceResponseTopicPartitionErrorRecord // invalid records of the rejected batch
 	// malformed is set if the batch was rejected because its records could not be decoded.
@@ -110,8 +112,8 @@ func (bv *batchValidator) recompress(b batch.Batch, codec int8) (batch.Batch, *p
 	return recompressed, bv.checkSize(recompressed)
 }
 
-// recordConstraints returns the key, timestamp and decompressed size constraints from the topic's
-// settings.
+// recordConstraints returns the key, timestamp, delay and decompressed size constraints from the
+// topic's settings.
 func (bv *batchValidator) recordConstraints() batch.VerifyOptions {
 	decompressionLimit := max(minDecompressionLimit, 4*bv.settings.MaxMessageBytes)
 	constraints := batch.VerifyOptions{
@@ -125,6 +127,11 @@ func (bv *batchValidator) recordConstraints() batch.VerifyOptions {
 	if s := bv.settings; !s.AppendTime {
 		constraints.MinTimestamp = bv.now - s.BeforeMS
 		constraints.MaxTimestamp = bv.now + min(s.AfterMS, math.MaxInt64-bv.now)
+	}
+	if p := &bv.settings.Policy; bv.limitsDelays && p.Delete && p.RetentionMS >= 0 {
+		constraints.Delays = batch.DelayLimit{
+			Enabled: true, Now: bv.now, RetentionMS: p.RetentionMS, AppendTime: bv.settings.AppendTime,
+		}
 	}
 	return constraints
 }
@@ -163,9 +170,14 @@ func (bv *batchValidator) rejectInvalidRecords(invalid []batch.InvalidRecord) *p
 var missingKeyMessage = "Compacted topic cannot accept message without key"
 
 func (bv *batchValidator) recordErrorMessage(f batch.InvalidRecord) *string {
-	if f.Reason == batch.MissingKey {
+	switch f.Reason {
+	case batch.MissingKey:
 		return &missingKeyMessage
+	case batch.DelayExceedsRetention:
+		return new(fmt.Sprintf("The record would expire before its %s: raise the topic's retention.ms of %d",
+			batch.DeliveryTimeHeader, bv.settings.Policy.RetentionMS))
 	}
+
 	constraints := bv.recordConstraints()
 	s := fmt.Sprintf("Timestamp %d of message with offset %d is out of range. The timestamp should be within [%d, %d]",
 		f.Timestamp, f.Index, constraints.MinTimestamp, constraints.MaxTimestamp)

@@ -5,6 +5,8 @@ import (
 	"compress/gzip"
 	"encoding/binary"
 	"runtime"
+	"slices"
+	"strconv"
 	"testing"
 	"time"
 
@@ -220,5 +222,45 @@ func TestProduceLimitsRecordErrors(t *testing.T) {
 	}
 	if reported > 10_000 {
 		t.Errorf("a %d-byte request returned %d record errors, want at most 10000", 100*len(bad), reported)
+	}
+}
+
+// Retention would delete such a job without a delivery or a dead letter.
+func TestProduceRejectsDelayBeyondRetention(t *testing.T) {
+	const hour = 3_600_000
+	now := time.Now().UnixMilli()
+	job := func(timestamp, due int64) batch.Record {
+		header := batch.Header{Key: batch.DeliveryTimeHeader, Value: strconv.AppendInt(nil, due, 10)}
+		return batch.Record{Timestamp: timestamp, Key: []byte("k"), Headers: []batch.Header{{Key: "other"}, header}}
+	}
+	records := []batch.Record{
+		job(now, now+3*hour), {Timestamp: now, Key: []byte("k")}, job(now, now+2*hour),
+		job(now-2*hour, now+hour), job(now-9*hour, now-hour), job(-1, now+hour), job(-1, now+3*hour),
+	}
+
+	for _, test := range []struct {
+		setting, value string
+		want           []int32
+	}{
+		{"cleanup.policy", "delete", []int32{0, 3, 6}},
+		{"message.timestamp.type", "LogAppendTime", []int32{0, 6}},
+		{"cleanup.policy", "compact", nil},
+		{"retention.ms", "-1", nil},
+	} {
+		configs := map[string]string{"retention.ms": strconv.Itoa(2 * hour)}
+		configs[test.setting] = test.value
+		c := newCluster(t, configs)
+
+		for codec := range int8(5) {
+			got := c.produce(9, -1, must(batch.Build(records).Recompress(codec)))
+			var rejected []int32
+			for _, r := range got.ErrorRecords {
+				rejected = append(rejected, r.RelativeOffset)
+			}
+			if !slices.Equal(rejected, test.want) || (got.ErrorCode == 0) != (test.want == nil) {
+				t.Errorf("%v, codec %d: got error %d for records %v, want %v",
+					configs, codec, got.ErrorCode, rejected, test.want)
+			}
+		}
 	}
 }

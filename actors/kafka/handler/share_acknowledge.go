@@ -68,7 +68,7 @@ func (s *shareAckState) validate(group, id *string, allowRenew bool) *protocol.E
 	}
 
 	s.member = shareMember{group: *group, member: sharepartition.MemberKey(s.call.Principal(), *id)}
-	s.settings = shareGroupSettings(s.call.Cluster, *group)
+	s.settings = ShareGroupSettings(s.call.Cluster, *group)
 	renewEnabled := groupValue(s.call.Cluster, *group, "share.renew.acknowledge.enable").Bool()
 
 	for _, ack := range s.acks {

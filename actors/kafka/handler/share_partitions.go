@@ -4,6 +4,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/security/authz"
 	"github.com/troupe-mq/troupe/actors/sharepartition"
 	"github.com/troupe-mq/troupe/actors/sharepartition/deadletter"
+	"github.com/troupe-mq/troupe/actors/topicadmin"
 	"github.com/troupe-mq/troupe/protocol/coordination/sharestate"
 	"github.com/troupe-mq/troupe/protocol/sharedelivery"
 	"github.com/troupe-mq/troupe/raft/metadata"
@@ -26,8 +27,8 @@ type Shares interface {
 // shareCoordinators describes the coordinators that persist share-partition state.
 var shareCoordinators = coordinatorType{topic: metadata.ShareGroupState, kind: authz.Group, keyName: "share partition"}
 
-// shareGroupSettings returns the effective delivery settings of a share group.
-func shareGroupSettings(c Cluster, group string) sharepartition.Settings {
+// ShareGroupSettings returns the effective delivery settings of a share group.
+func ShareGroupSettings(c topicadmin.Cluster, group string) sharepartition.Settings {
 	earliest, ago := groupValue(c, group, "share.auto.offset.reset").ShareStart()
 	return sharepartition.Settings{
 		Config: sharedelivery.Config{

@@ -14,9 +14,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/troupe-mq/troupe/actors/sharepartition"
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 	"github.com/troupe-mq/troupe/e2e/internal/history"
+	"github.com/troupe-mq/troupe/protocol/batch"
 	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
@@ -142,13 +142,13 @@ func (g *ShareGroup) recordDelivered(records []*kgo.Record) {
 // Delay sets the time before which share groups with delayed delivery must not receive r.
 func Delay(r *kgo.Record, until time.Time) {
 	r.Headers = append(r.Headers,
-		kgo.RecordHeader{Key: sharepartition.TimeHeader, Value: strconv.AppendInt(nil, until.UnixMilli(), 10)})
+		kgo.RecordHeader{Key: batch.DeliveryTimeHeader, Value: strconv.AppendInt(nil, until.UnixMilli(), 10)})
 }
 
 // deliveryTime returns the time that Delay has set, or the zero time.
 func deliveryTime(r *kgo.Record) time.Time {
 	for _, h := range r.Headers {
-		if h.Key == sharepartition.TimeHeader {
+		if h.Key == batch.DeliveryTimeHeader {
 			ms, _ := strconv.ParseInt(string(h.Value), 10, 64)
 			return time.UnixMilli(ms)
 		}

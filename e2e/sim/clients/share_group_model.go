@@ -6,7 +6,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/troupe-mq/troupe/actors/sharepartition"
 	"github.com/troupe-mq/troupe/e2e/sim/world"
 	"github.com/troupe-mq/troupe/protocol/batch"
 	"github.com/troupe-mq/troupe/protocol/sharedelivery"
@@ -159,7 +158,7 @@ func RunJobProducer(c *Client) {
 				due := w.Now.Time().Add(w.RandDuration(maxDeliveryDelay)).Truncate(time.Millisecond)
 				w.jobs.due[string(r.Value)] = due
 				r.Headers = []batch.Header{
-					{Key: sharepartition.TimeHeader, Value: strconv.AppendInt(nil, due.UnixMilli(), 10)},
+					{Key: batch.DeliveryTimeHeader, Value: strconv.AppendInt(nil, due.UnixMilli(), 10)},
 				}
 			}
 			records = append(records, r)

@@ -95,6 +95,21 @@ func (c *Coordinator) All() iter.Seq2[Key, State] {
 	}
 }
 
+// PendingDeadLetters returns, in order, the keys whose states have records that await a dead-letter
+// write.
+func (c *Coordinator) PendingDeadLetters() []Key {
+	isArchiving := func(b sharedelivery.Batch) bool { return b.State == sharedelivery.Archiving }
+
+	var keys []Key
+	for k, state := range c.states {
+		if slices.ContainsFunc(state.Batches, isArchiving) {
+			keys = append(keys, k)
+		}
+	}
+	slices.SortFunc(keys, Key.compare)
+	return keys
+}
+
 // Callback receives a command's result after the writes that it depends on are committed. The state
 // is valid if the error is nil.
 type Callback func(State, *kerr.Error)

@@ -8,6 +8,7 @@ import (
 	"github.com/troupe-mq/troupe/actors"
 	"github.com/troupe-mq/troupe/actors/component/rpc"
 	"github.com/troupe-mq/troupe/actors/security/authz"
+	"github.com/troupe-mq/troupe/actors/sharepartition"
 	"github.com/troupe-mq/troupe/actors/sharepartition/deadletter"
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/protocol/batch"
@@ -25,6 +26,8 @@ type Client interface {
 	CreateTopic(ctx context.Context, topic string, settings map[string]string) error
 	// Submit commits a metadata command.
 	Submit(context.Context, metadata.Command) (metadata.Result, error)
+	// ShareGroupSettings returns the effective settings of a share group.
+	ShareGroupSettings(group string) sharepartition.Settings
 	// Authorizer returns the current authorizer. The other methods do not check ACLs.
 	Authorizer() authz.Authorizer
 }

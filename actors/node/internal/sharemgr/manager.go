@@ -113,6 +113,7 @@ var shareStateRPC = rpc.Method[sharestate.Command, stateResponse]{Name: "share-s
 func (m *Manager) RegisterRPCs(table *rpc.Registry) {
 	deadLetterRPC.HandleAsync(table, m.handleDeadLetterAppend)
 	partitionInitRPC.HandleAsync(table, m.handlePartitionInit)
+	resumeRPC.HandleInGoroutine(table, m.handleResume)
 	shareStateRPC.HandleAsync(table, m.handleStateCommand)
 }
 

@@ -44,7 +44,7 @@ func ConsumeCommand(t *cli.Tool) *cobra.Command {
 --exit or the end of a range stops the command.
 
 --offset accepts ` + PositionHelp + `.
-FROM:TO selects a range: @2026-01-31:2026-02-01, 100:200, :end.
+FROM:TO selects a range: @2026-01-31:2026-02-01, 100:200, :end. Its times act like --since and --until.
 
 --format is text (the value), json (one complete record per line) or a template: %t topic, %p partition, %o offset,
 %k key, %v value, %h{%k=%v } headers, %d timestamp in ms, %d{strftime[%F %T]}, %v{hex}, %v{base64}, \t and \n.
@@ -282,6 +282,9 @@ func runConsume(t *cli.Tool, c *cobra.Command, o *consumeOptions, topics []strin
 	from, to, err := parseRange(o.offset, time.Now())
 	if err != nil {
 		return err
+	}
+	if to != nil {
+		*to = o.filter.addRange(from, *to)
 	}
 
 	ctx := cli.SignalContext(c)

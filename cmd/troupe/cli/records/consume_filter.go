@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/troupe-mq/troupe/actors/client/adminclient"
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
 	"github.com/troupe-mq/troupe/protocol/recordcodec"
 	"github.com/troupe-mq/troupe/protocol/timetext"
@@ -73,6 +74,22 @@ func (o *consumeOptions) parseFilter(c *cobra.Command, now time.Time) error {
 		o.exit = true
 	}
 	return nil
+}
+
+// addRange narrows the filter to the times of a range, and returns the position up to which to read.
+// Timestamps need not increase, so offsets alone cannot select a period.
+func (f *filterFlags) addRange(from, to Position) Position {
+	if since := time.UnixMilli(from.N); from.From == adminclient.AtTime && since.After(f.Since) {
+		f.Since = since
+	}
+	if to.From != adminclient.AtTime {
+		return to
+	}
+
+	if until := time.UnixMilli(to.N); f.Until.IsZero() || until.Before(f.Until) {
+		f.Until = until
+	}
+	return Position{From: adminclient.FromEnd}
 }
 
 // parseTimeFlag returns the zero time if text is empty.

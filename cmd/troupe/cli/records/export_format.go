@@ -23,7 +23,8 @@ type exportHeader struct {
 // exportedSettings determine whether a topic accepts and retains the records. Other settings depend
 // on the cluster.
 var exportedSettings = []string{
-	"cleanup.policy", "retention.ms", "retention.bytes", "max.message.bytes", "message.timestamp.after.max.ms",
+	"cleanup.policy", "retention.ms", "retention.bytes", "min.compaction.lag.ms", "delete.retention.ms",
+	"max.message.bytes", "message.timestamp.after.max.ms",
 }
 
 type exportTrailer struct {

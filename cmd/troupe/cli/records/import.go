@@ -131,7 +131,7 @@ func (o *importOptions) prepare(
 	}
 
 	if target.missing {
-		target, err = createImportTopic(ctx, s, topic, summary)
+		target, err = o.createTopic(ctx, s, topic, summary)
 	}
 	return target, ids, err
 }

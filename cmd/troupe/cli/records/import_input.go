@@ -120,6 +120,9 @@ type exportSummary struct {
 	oldest, newest time.Time // zero if no record has a timestamp
 	maxBatchBytes  int64     // upper bound for a batch with only the largest record
 	hasNullKeys    bool
+	// partitionBytes has an upper bound for the stored size of each partition, because the import
+	// cannot reproduce the source's batches and compression.
+	partitionBytes map[int32]int64
 }
 
 // Upper bounds for the encoding of a batch with one record, and of a header.
@@ -135,7 +138,7 @@ func summarizeExport(ctx context.Context, s *cli.Session, in io.Reader) (*export
 		return nil, err
 	}
 
-	summary := &exportSummary{header: export.header}
+	summary := &exportSummary{header: export.header, partitionBytes: map[int32]int64{}}
 	checked := newProgress(s.Notef, "checked", "")
 	for ctx.Err() == nil {
 		r, err := export.next()
@@ -157,6 +160,7 @@ func (e *exportSummary) addRecord(r *kgo.Record) {
 		size += headerOverheadBytes + len(h.Key) + len(h.Value)
 	}
 	e.maxBatchBytes = max(e.maxBatchBytes, int64(size))
+	e.partitionBytes[r.Partition] += int64(size)
 	e.hasNullKeys = e.hasNullKeys || r.Key == nil
 
 	if r.Timestamp.UnixMilli() < 0 { // The record has no timestamp.

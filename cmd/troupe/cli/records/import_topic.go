@@ -18,38 +18,54 @@ import (
 	"github.com/troupe-mq/troupe/protocol/shell"
 )
 
-// createImportTopic creates a topic that accepts and retains the exported records.
-func createImportTopic(ctx context.Context, s *cli.Session, topic string, e *exportSummary) (targetTopic, error) {
+var errUnknownRetention = errors.New("cannot check whether the topic would retain the records, " +
+	"which requires DescribeConfigs on it")
+
+// createTopic creates a topic that accepts and retains the exported records.
+func (o *importOptions) createTopic(
+	ctx context.Context, s *cli.Session, topic string, e *exportSummary,
+) (targetTopic, error) {
 	ctx, cancel := context.WithTimeout(ctx, s.Tool.Timeout)
 	defer cancel()
 
-	target := targetTopic{name: topic, settings: map[string]string{"message.timestamp.type": "CreateTime"}}
+	configs := map[string]*string{"message.timestamp.type": new("CreateTime")}
 	for _, name := range exportedSettings {
 		if value, ok := e.header.Settings[name]; ok {
-			target.settings[name] = value
+			configs[name] = &value
 		}
+	}
+
+	// The cluster's defaults apply to the settings that the export lacks.
+	target := targetTopic{name: topic, settings: map[string]string{}}
+	validated, err := s.Admin.ValidateCreateTopics(ctx, e.header.Partitions, -1, configs, topic)
+	if err != nil {
+		return target, err
+	}
+	for name, c := range validated[topic].Configs {
+		target.settings[name] = c.MaybeValue()
+	}
+	for name, value := range configs {
+		target.settings[name] = *value
+	}
+	if _, isKnown := target.settings["cleanup.policy"]; !isKnown && validated[topic].Err == nil {
+		return target, errUnknownRetention
 	}
 
 	// The source may have compressed its records, or have changed its settings after it stored them.
 	// The second pass covers the retention that a changed cleanup.policy enables.
 	for range 2 {
-		for _, c := range e.findConflicts(target.settings, time.Now()) {
-			target.settings[c.name] = c.required
+		for _, c := range o.findConflicts(e, target.settings, time.Now()) {
+			target.settings[c.name], configs[c.name] = c.required, &c.required
 			s.Notef("using %s=%s, because %s", c.name, c.required, c.reason)
 		}
 	}
 
-	configs := map[string]*string{}
-	for name, value := range target.settings {
-		configs[name] = &value
-	}
 	if response, err := s.Admin.CreateTopic(ctx, e.header.Partitions, -1, configs, topic); err != nil {
 		return target, fmt.Errorf("create the topic: %s", cli.DescribeError(err, response.ErrMessage))
 	}
 
 	s.AwaitTopicLeaders(ctx, []string{topic})
 	s.Notef("created topic %s with %s", cli.Sanitize(topic), diagnosis.Count(int(e.header.Partitions), "partition"))
-	e.noteExpiry(s, target)
 	return target, nil
 }
 
@@ -80,26 +96,27 @@ func (o *importOptions) checkTopic(ctx context.Context, s *cli.Session, target t
 			errors.New("the topic already has records: import into a new topic, or use --append"))
 	}
 
-	for _, c := range e.findConflicts(target.settings, time.Now()) {
+	for _, c := range o.findConflicts(e, target.settings, time.Now()) {
 		problems = append(problems, fmt.Errorf("%s: run `troupe topic alter %s --set %s=%s`",
 			c.reason, shell.Quote(target.name), c.name, c.required))
 	}
-	if len(problems) > 0 {
-		return errors.Join(problems...)
-	}
-
 	if len(target.settings) == 0 {
-		s.Notef("warning: cannot check the settings of %s, which requires DescribeConfigs", cli.Sanitize(target.name))
+		problems = append(problems, errUnknownRetention)
 	}
-	e.noteExpiry(s, target)
-	return nil
+	return errors.Join(problems...)
 }
 
 // settingConflict is a topic setting that would reject, change or delete exported records.
 type settingConflict struct{ name, required, reason string }
 
+// minImportRetentionMS is the minimum time for which a topic retains imported records that the
+// source's retention.ms has already expired.
+const minImportRetentionMS = 24 * 60 * 60 * 1000
+
 // findConflicts returns the conflicts among settings, which may be incomplete.
-func (e *exportSummary) findConflicts(settings map[string]string, now time.Time) (all []settingConflict) {
+func (o *importOptions) findConflicts(
+	e *exportSummary, settings map[string]string, now time.Time,
+) (all []settingConflict) {
 	add := func(name string, required any, reason string) {
 		all = append(all, settingConflict{name: name, required: fmt.Sprint(required), reason: reason})
 	}
@@ -107,10 +124,25 @@ func (e *exportSummary) findConflicts(settings map[string]string, now time.Time)
 	if settings["message.timestamp.type"] == "LogAppendTime" {
 		add("message.timestamp.type", "CreateTime", "the topic would replace the timestamps")
 	}
-	if isCompacted := strings.Contains(settings["cleanup.policy"], "compact"); isCompacted && e.hasNullKeys {
+
+	const compacts = "the topic would compact records that the source retains"
+	sourcePolicy, isSourceKnown := e.header.Settings["cleanup.policy"]
+	switch {
+	case !strings.Contains(settings["cleanup.policy"], "compact"):
+	case e.hasNullKeys:
 		add("cleanup.policy", "delete", "a compacted topic rejects the records without a key")
-	} else if isCompacted && e.header.Settings["cleanup.policy"] == "delete" {
-		add("cleanup.policy", "delete", "the topic would compact records that the source retains")
+	case isSourceKnown && !strings.Contains(sourcePolicy, "compact"):
+		add("cleanup.policy", "delete", compacts)
+	default:
+		for _, name := range []string{"min.compaction.lag.ms", "delete.retention.ms"} {
+			if _, ok := e.header.Settings[name]; ok && settingLimit(settings, name) < settingLimit(e.header.Settings, name) {
+				add(name, e.header.Settings[name], compacts)
+			}
+		}
+	}
+
+	if bytes := o.maxPartitionBytes(e); bytes > retentionLimit(settings, "retention.bytes") {
+		add("retention.bytes", bytes, "the records can exceed the topic's size limit")
 	}
 	if e.maxBatchBytes > settingLimit(settings, "max.message.bytes") {
 		add("max.message.bytes", e.maxBatchBytes, "the topic would reject the largest record")
@@ -127,22 +159,28 @@ func (e *exportSummary) findConflicts(settings map[string]string, now time.Time)
 		add("message.timestamp.after.max.ms", leadMS, "the topic would reject the newest timestamp")
 	}
 
-	// Records that have also expired at the source cause only a warning.
-	if source := retentionMS(e.header.Settings); ageMS > retentionMS(settings) && source > retentionMS(settings) {
-		if source == math.MaxInt64 || ageMS > source {
-			source = -1 // unlimited
+	if ageMS > retentionLimit(settings, "retention.ms") {
+		required := retentionLimit(e.header.Settings, "retention.ms")
+		if required == math.MaxInt64 {
+			required = -1 // unlimited
+		} else if ageMS > required { // The retention period starts again with the import.
+			required = ageMS + max(required, minImportRetentionMS)
 		}
-		add("retention.ms", source, "the topic would delete the oldest records immediately")
+		add("retention.ms", required, "the topic would delete the oldest records immediately")
 	}
 	return all
 }
 
-// noteExpiry warns if the topic's retention has already expired some records.
-func (e *exportSummary) noteExpiry(s *cli.Session, target targetTopic) {
-	if !e.oldest.IsZero() && time.Since(e.oldest).Milliseconds() > retentionMS(target.settings) {
-		s.Notef("warning: records from %s are older than the topic's retention.ms; to retain them, run "+
-			"`troupe topic alter %s --set retention.ms=-1` now", cli.FormatCell(e.oldest), shell.Quote(target.name))
+// maxPartitionBytes returns an upper bound for the size that the import adds to one partition.
+func (o *importOptions) maxPartitionBytes(e *exportSummary) (bound int64) {
+	for _, bytes := range e.partitionBytes {
+		if o.repartition { // All keys can have the same partition.
+			bound += bytes
+		} else {
+			bound = max(bound, bytes)
+		}
 	}
+	return bound
 }
 
 // settingLimit returns the value of a limit, or math.MaxInt64 if it is unlimited or unknown.
@@ -153,10 +191,10 @@ func settingLimit(settings map[string]string, name string) int64 {
 	return math.MaxInt64
 }
 
-// retentionMS returns the age at which a topic deletes records, or math.MaxInt64.
-func retentionMS(settings map[string]string) int64 {
+// retentionLimit returns the age or size at which a topic deletes records, or math.MaxInt64.
+func retentionLimit(settings map[string]string, name string) int64 {
 	if !strings.Contains(settings["cleanup.policy"], "delete") {
 		return math.MaxInt64
 	}
-	return settingLimit(settings, "retention.ms")
+	return settingLimit(settings, name)
 }

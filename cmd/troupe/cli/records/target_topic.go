@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/monitoring/diagnosis"
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
+	"github.com/troupe-mq/troupe/protocol/batch"
 )
 
 // targetTopic is the state of a topic before the first record is produced.
@@ -114,6 +116,10 @@ func (t targetTopic) explainInvalidRecord(first int) string {
 
 	if strings.Contains(t.settings["cleanup.policy"], "compact") {
 		lines = append(lines, "the topic is compacted, so every record requires a key")
+	}
+	if ms := retentionLimit(t.settings, "retention.ms"); ms < math.MaxInt64 {
+		lines = append(lines, fmt.Sprintf("a record with the header %s must be due within retention.ms (%d)",
+			batch.DeliveryTimeHeader, ms))
 	}
 	if len(t.settings) == 0 {
 		lines = append(lines, "the topic may require a registered schema (`troupe produce --schema`) or a key")
