@@ -62,7 +62,8 @@ func Start(ctx context.Context, c Config) (*Broker, error) {
 	b.nodeConfig.ProfileLabels = profileLabels(ctx)
 	b.captureEvents()
 	for _, step := range []func() error{
-		b.checkNotClone, b.checkListeners, b.startTelemetry, b.bindRegistry, b.startNode, b.serveRegistry, b.startHTTP,
+		b.checkDirNotRejected, b.checkListeners, b.startTelemetry, b.bindRegistry, b.startNode, b.serveRegistry,
+		b.startHTTP,
 	} {
 		if err := step(); err != nil {
 			// Claim the shutdown, so that the handler of a fatal error does not close the
@@ -238,7 +239,7 @@ func (b *Broker) fail(err error) {
 // handleFatalError reports an unrecoverable node error and starts an asynchronous shutdown. It runs
 // on the goroutine that detected the error.
 func (b *Broker) handleFatalError(err error) {
-	b.markIfClone(err)
+	b.markDirIfRejected(err)
 
 	attrs := []any{"error", err, "event", "node.failed"}
 	if p, ok := errors.AsType[*panics.Error](err); ok {

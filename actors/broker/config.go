@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"log/slog"
-	"net"
 	"net/url"
 	"runtime"
 	"time"
@@ -38,7 +37,7 @@ type Config struct {
 	// Peers are the initial members of the cluster by node ID, including this node. If Peers and
 	// Join are empty, the broker forms a single-node cluster. If Control has a fixed port, a broker
 	// listens for 2.5 seconds before it forms a cluster, and fails if another cluster calls it as a
-	// member.
+	// member. A cluster that never had a second node also fails on a later call.
 	Peers map[int32]Peer
 	// DisableBootstrap makes the node fail instead of forming a new cluster.
 	DisableBootstrap bool
@@ -194,13 +193,6 @@ func newBroker(c Config) (*Broker, error) {
 	return b, nil
 }
 
-// hasFixedPort reports whether a listen address is the same in every run. Otherwise, no other node
-// can know it in advance.
-func hasFixedPort(address string) bool {
-	_, port, err := net.SplitHostPort(address)
-	return err == nil && port != "0"
-}
-
 func (b *Broker) newNodeConfig() node.Config {
 	c := &b.config
 	n := node.Config{
@@ -231,7 +223,7 @@ func (b *Broker) newNodeConfig() node.Config {
 		ClaimBootstrap:        b.hooks.ClaimBootstrap,
 		StartupFile:           b.hooks.StartupFile,
 		DisableBootstrap:      c.DisableBootstrap,
-		WatchCallers:          !b.hooks.SkipBootstrapWait && hasFixedPort(c.Control.Listen),
+		WatchCallers:          !b.hooks.SkipBootstrapWait,
 		AutoReplaceDisk:       c.AutoReplaceDisk,
 	}
 

@@ -2,8 +2,12 @@ package broker_test
 
 import (
 	"log/slog"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/troupe-mq/troupe/actors/broker"
 	"github.com/troupe-mq/troupe/actors/node"
@@ -91,7 +95,8 @@ func TestBootstrapRefusedWhenCalledAsMember(t *testing.T) {
 	}
 }
 
-func TestEstablishedClusterIgnoresCallAsMember(t *testing.T) {
+// A new node also pings the nodes in its peers, so a ping alone shows no other cluster.
+func TestEstablishedClusterIgnoresPing(t *testing.T) {
 	c := newConfig(1, t.TempDir())
 	b := startBroker(t, c)
 	waitReady(t, b)
@@ -100,4 +105,70 @@ func TestEstablishedClusterIgnoresCallAsMember(t *testing.T) {
 	b = startCalledBroker(t, c)
 	defer stopBrokers(t, b)
 	waitReady(t, b)
+}
+
+// A cluster has grown from node 1. After an outage, node 1 starts first, and without its volume.
+func TestSecondClusterStopsWhenOriginalReturns(t *testing.T) {
+	start := func(c broker.Config) *broker.Broker {
+		t.Helper()
+		hooksOf(&c).SkipBootstrapWait = true
+		b, err := broker.Start(t.Context(), c)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return b
+	}
+
+	firstConfig := newConfig(1, t.TempDir())
+	first := start(firstConfig)
+	waitReady(t, first)
+	firstConfig.Control.Listen = first.Addresses().Control.Advertised
+
+	joinedConfig := newConfig(2, t.TempDir())
+	joinedConfig.Join = []string{firstConfig.Control.Listen}
+	joined := start(joinedConfig)
+	waitReady(t, joined)
+	awaitMetadata(t, first, joined)
+	stopBrokers(t, joined, first)
+
+	unmountedConfig := firstConfig
+	unmountedConfig.DataDir = t.TempDir()
+	unmounted := start(unmountedConfig)
+	waitReady(t, unmounted)
+	produceAndConsume(t, unmounted)
+
+	// Node 2 has no quorum, and node 1 is not in its peers.
+	joined = start(joinedConfig)
+	select {
+	case <-unmounted.Done():
+	case <-polltest.Context(t).Done():
+		stopBrokers(t, unmounted, joined)
+		t.Fatal("the second cluster is still running")
+	}
+	stopBrokers(t, joined)
+	const remedy = "troupe cluster replace 1"
+	if err := unmounted.Err(); err == nil || !strings.Contains(err.Error(), remedy) {
+		t.Errorf("got error %v, want the remedy", err)
+	}
+
+	// A service manager's restart must not serve clients, even if no other node is running.
+	if b, err := broker.Start(t.Context(), unmountedConfig); err == nil {
+		stopBrokers(t, b)
+		t.Fatal("the second cluster started again")
+	} else if !strings.Contains(err.Error(), remedy) || !strings.Contains(err.Error(), "SECOND-CLUSTER") {
+		t.Errorf("got error %v after the restart, want both remedies", err)
+	}
+
+	// The records remain readable.
+	if err := os.Remove(filepath.Join(unmountedConfig.DataDir, "SECOND-CLUSTER")); err != nil {
+		t.Fatal(err)
+	}
+	reader := start(newConfig(1, unmountedConfig.DataDir))
+	defer stopBrokers(t, reader)
+	waitReady(t, reader)
+	client := newClient(t, reader, kgo.ConsumeTopics("t"))
+	defer client.Close()
+	if fetched := client.PollRecords(polltest.Context(t), 1); fetched.NumRecords() != 1 {
+		t.Errorf("got no record from the second cluster: %v", fetched.Err())
+	}
 }

@@ -67,3 +67,10 @@ func (n *Node) registration() metadata.Node {
 	describeNext(&record)
 	return record
 }
+
+// hasFixedPort reports whether a listen address is the same in every run. Otherwise, no other node
+// can know it in advance.
+func hasFixedPort(address string) bool {
+	_, port, err := net.SplitHostPort(address)
+	return err == nil && port != "0"
+}

@@ -315,6 +315,7 @@ func (b *builder) initMembership() error {
 		ClaimBootstrap:   b.config.ClaimBootstrap,
 		DisableBootstrap: b.config.DisableBootstrap,
 		WatchCallers:     b.config.WatchCallers,
+		HasFixedPort:     hasFixedPort(b.config.Control.Listen),
 		AutoReplaceDisk:  b.config.AutoReplaceDisk,
 	})
 	b.register(component{

@@ -51,6 +51,10 @@ type StartupFile interface {
 // CloneError is the fatal error of a node that runs on a copy of a running member's data directory.
 type CloneError = membership.CloneError
 
+// SecondClusterError is the fatal error of a one-node cluster whose node is a member of another
+// cluster.
+type SecondClusterError = membership.SecondClusterError
+
 // Config is the startup configuration of a node.
 type Config struct {
 	ID            metadata.NodeID
@@ -71,7 +75,8 @@ type Config struct {
 	// must fail if a different value is recorded. A new cluster forms only if it succeeds.
 	ClaimBootstrap func(ctx context.Context, disks string) error
 	// WatchCallers makes a node with an empty data directory listen for transport.RedialWindow before
-	// it forms a cluster, and fail if a node of another cluster calls it as a member.
+	// it forms a cluster, and fail if a node of another cluster calls it as a member. It has no effect
+	// if the control port is 0.
 	WatchCallers bool
 	// AutoReplaceDisk lets a member rejoin with an empty data directory at its registered address,
 	// once all its partitions have a caught-up majority on other nodes.

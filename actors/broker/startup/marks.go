@@ -16,6 +16,9 @@ type Mark string
 const (
 	// RejectedClone marks a copy of the directory of a running member. No broker starts on it.
 	RejectedClone Mark = "REJECTED-CLONE"
+	// SecondCluster marks a one-node cluster that another cluster has called as its member. No broker
+	// starts on it.
+	SecondCluster Mark = "SECOND-CLUSTER"
 	// UnconfirmedFile marks a directory that was created with a startup file, until the node's
 	// cluster has recorded that file or a later one.
 	UnconfirmedFile Mark = "UNCONFIRMED-STARTUP-FILE"

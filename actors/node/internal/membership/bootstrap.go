@@ -30,6 +30,9 @@ type handshake struct {
 	// RemovedIncarnation, in a request, notifies the receiver that this disk incarnation is no
 	// longer a member. Zero means unset.
 	RemovedIncarnation uint64 `json:"RemovedIncarnation,omitempty"`
+	// ReceiverIsMember, in a request, means that the sender's metadata lists the receiver's node ID.
+	// A node that only has the receiver in peers or join does not set it.
+	ReceiverIsMember bool `json:"ReceiverIsMember,omitempty"`
 	// Features lists the feature levels that the sender supports.
 	Features map[string]metadata.LevelRange `json:"Features,omitempty"`
 	// Control and Bulk are the sender's advertised peer addresses.
@@ -129,9 +132,8 @@ func decideBootstrapWithSeeds(
 
 // checkCompatible returns an error if the two nodes cannot belong to the same cluster.
 func checkCompatible(self, other handshake) error {
-	bothHaveCluster := self.BootstrapMembers != nil && other.BootstrapMembers != nil
 	switch {
-	case bothHaveCluster && !maps.Equal(self.BootstrapMembers, other.BootstrapMembers):
+	case other.isForeignTo(self.BootstrapMembers):
 		return fmt.Errorf(
 			"node %d belongs to another cluster than the data directory of this node %d: check the peers of both",
 			other.Node, self.Node)
@@ -139,6 +141,12 @@ func checkCompatible(self, other handshake) error {
 		return errPeerListMismatch(self, other)
 	}
 	return nil
+}
+
+// isForeignTo reports whether the sender belongs to another cluster than a disk with the given
+// initial members. A disk without a cluster is foreign to none.
+func (h *handshake) isForeignTo(initialMembers map[metadata.NodeID]uint64) bool {
+	return h.BootstrapMembers != nil && initialMembers != nil && !maps.Equal(h.BootstrapMembers, initialMembers)
 }
 
 // isJoinedPeerOf reports whether the sender has no peer list and belongs to a cluster with the

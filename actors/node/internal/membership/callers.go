@@ -9,11 +9,11 @@ import (
 
 // The configuration of an initial member need not name the nodes that joined later, so with an
 // empty disk it cannot contact them. They still ping its address, however. A node therefore listens
-// for such callers before it forms a cluster.
+// for such callers before it forms a cluster. foreign.go handles those that arrive later.
 
 // initCallerWatch creates the watch if this node could form a new cluster.
 func (m *Manager) initCallerWatch() {
-	if m.WatchCallers && m.isDiskNew() && !m.isJoinOnly() && !m.DisableBootstrap {
+	if m.WatchCallers && m.HasFixedPort && m.isDiskNew() && !m.isJoinOnly() && !m.DisableBootstrap {
 		m.callers = transport.NewCallerWatch(m.nodeCtx.ID, m.nodeCtx.ConfiguredPeers())
 	}
 }

@@ -23,7 +23,7 @@ func TestBootstrapListensOnlyBeforeNewCluster(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				m := newManagerWithPeer(self, c.seed, Options{WatchCallers: c.watch})
+				m := newManagerWithPeer(self, c.seed, Options{WatchCallers: c.watch, HasFixedPort: true})
 				defer m.nodeCtx.Stop()
 				m.initCallerWatch()
 				m.Join = []string{"a"}

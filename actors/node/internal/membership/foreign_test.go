@@ -87,3 +87,49 @@ func TestForeignPeerIsListedUntilItDisconnects(t *testing.T) {
 		t.Errorf("got foreign peers %v after the disconnect, want none", got)
 	}
 }
+
+// Node 1 receives a handshake from node 2 before its image is current.
+func TestStandaloneFailsWhenCalledAsMember(t *testing.T) {
+	alone, other := incarnations{1: 5}, incarnations{1: 9}
+	for name, c := range map[string]struct {
+		callerCluster incarnations
+		notListed     bool // the caller's metadata lacks node 1
+		randomPort    bool
+		change        func(*metadata.Image)
+		wantFail      bool
+	}{
+		"member of another cluster": {callerCluster: other, wantFail: true},
+		"only in peers or join":     {callerCluster: other, notListed: true},
+		"caller without a cluster":  {},
+		"caller that has joined":    {callerCluster: alone},
+		"reused port":               {callerCluster: other, randomPort: true},
+		"grown cluster": {
+			callerCluster: other, change: func(i *metadata.Image) { i.Nodes[3] = &metadata.Node{ID: 3} },
+		},
+		"shrunk cluster": {
+			callerCluster: other,
+			change:        func(i *metadata.Image) { i.RetiredIncarnations = map[metadata.NodeID][]uint64{3: {7}} },
+		},
+	} {
+		m, fatal := newMember(nil)
+		m.HasFixedPort = !c.randomPort
+		m.nodeCtx.SetIdentity(&storage.Node{NodeID: 1, Incarnation: 5, BootstrapMembers: alone})
+		image := metadata.NewMachine().Image()
+		image.Nodes[1] = &metadata.Node{ID: 1}
+		if c.change != nil {
+			c.change(image)
+		}
+		m.nodeCtx.SetImage(image)
+
+		call := handshake{Node: 2, BootstrapMembers: c.callerCluster, ReceiverIsMember: !c.notListed}
+		if _, err := m.handleHandshake(2, call); err != nil {
+			t.Fatal(err)
+		}
+		m.FailIfStandalone()
+		m.nodeCtx.Stop()
+
+		if (*fatal != nil) != c.wantFail {
+			t.Errorf("%s: got fatal error %v, want failure=%t", name, *fatal, c.wantFail)
+		}
+	}
+}

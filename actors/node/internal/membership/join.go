@@ -265,6 +265,8 @@ func (m *Manager) handshakeAddress(address string, self handshake) (handshake, e
 var handshakeRPC = rpc.Method[handshake, handshake]{Name: "handshake", AllowUnverified: true}
 
 func (m *Manager) handshakePeer(peer metadata.NodeID, self handshake) (handshake, bool) {
+	self.ReceiverIsMember = m.nodeCtx.Image().Nodes[peer] != nil
+
 	ctx, end := m.handshakeTimeouts.Begin(m.nodeCtx.Context, m.nodeCtx, peer, handshakeTimeout)
 	defer end()
 	h, err := handshakeRPC.Call(ctx, m.nodeCtx.Transport, peer, self)

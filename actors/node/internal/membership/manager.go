@@ -43,6 +43,9 @@ type Options struct {
 	ClaimBootstrap func(ctx context.Context, disks string) error
 	// WatchCallers is described in node.Config.
 	WatchCallers bool
+	// HasFixedPort means that the control port is the same in every run. Otherwise, a caller can only
+	// be looking for a previous owner of the port.
+	HasFixedPort bool
 	// AutoReplaceDisk lets an empty disk replace the registered disk once DiskLossBlocker allows it.
 	AutoReplaceDisk bool
 }
@@ -78,6 +81,8 @@ type Manager struct {
 	// callers is set by LoadIdentity. It is nil unless the node listens for callers before a
 	// bootstrap.
 	callers *transport.CallerWatch
+	// foreignCaller is the last handshake from another cluster that has this node as a member, or nil.
+	foreignCaller atomic.Pointer[handshake]
 	// bootstrapHandshakes holds the responses that led to a bootstrap in this run. The map is
 	// read-only.
 	bootstrapHandshakes atomic.Pointer[map[metadata.NodeID]handshake]

@@ -122,6 +122,7 @@ func (m *Manager) handleHandshake(from metadata.NodeID, other handshake) (handsh
 
 	if from == other.Node {
 		m.recordAddress(other)
+		m.recordForeignCaller(other)
 	}
 	self.Removed = m.nodeCtx.Image().IsRetired(other.Node, other.Incarnation)
 	return self, nil

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
@@ -72,8 +71,7 @@ func (m *Manager) startVerification(peer metadata.NodeID) {
 			return
 		}
 
-		isForeign := other.BootstrapMembers != nil && !maps.Equal(other.BootstrapMembers, self.BootstrapMembers)
-		m.foreign.Set(peer, isForeign)
+		m.foreign.Set(peer, other.isForeignTo(self.BootstrapMembers))
 		if other.BootstrapMembers == nil {
 			return
 		}
