@@ -2,6 +2,7 @@ package broker_test
 
 import (
 	"errors"
+	"net"
 	"net/http"
 	"strings"
 	"testing"
@@ -10,6 +11,8 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/broker"
 	"github.com/troupe-mq/troupe/actors/broker/registryhook"
+	"github.com/troupe-mq/troupe/actors/broker/startup"
+	"github.com/troupe-mq/troupe/actors/web/httpauth"
 	"github.com/troupe-mq/troupe/storage/memory"
 )
 
@@ -73,14 +76,14 @@ func TestLoopbackListenerDoesNotOpenHTTPToRemoteCallers(t *testing.T) {
 
 // Migrated Kafka configurations often have a private PLAINTEXT listener with an anonymous super
 // user.
-func TestPrivateListenerDoesNotOpenHTTPToRemoteCallers(t *testing.T) {
+func TestPrivateListenerDoesNotOpenHTTP(t *testing.T) {
 	for _, c := range []struct {
 		name           string
 		allowAnonymous bool
-		wantRemote     int
+		want           int
 	}{
-		{name: "default", wantRemote: http.StatusUnauthorized},
-		{name: "opt-out", allowAnonymous: true, wantRemote: http.StatusOK},
+		{name: "default", want: http.StatusUnauthorized},
+		{name: "opt-out", allowAnonymous: true, want: http.StatusOK},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			b, _ := startSecuredBroker(t, func(config *broker.Config) {
@@ -96,18 +99,77 @@ func TestPrivateListenerDoesNotOpenHTTPToRemoteCallers(t *testing.T) {
 			// A proxied request counts as remote.
 			const header, client = "X-Forwarded-For", "192.0.2.1"
 			for _, path := range []string{"/metrics", "/admin/connections", "/console/", "/console/topics"} {
-				if got, _ := getFromHost(t, b, "127.0.0.1", "", path); got != http.StatusOK {
-					t.Errorf("local request for %s: got status %d, want 200", path, got)
+				if got, _ := getFromHost(t, b, "127.0.0.1", "", path); got != c.want {
+					t.Errorf("local request for %s: got status %d, want %d", path, got, c.want)
 				}
-				if got, _ := getFromHost(t, b, "127.0.0.1", "", path, header, client); got != c.wantRemote {
-					t.Errorf("remote request for %s: got status %d, want %d", path, got, c.wantRemote)
+				if got, _ := getFromHost(t, b, "127.0.0.1", "", path, header, client); got != c.want {
+					t.Errorf("remote request for %s: got status %d, want %d", path, got, c.want)
 				}
 			}
 
 			got := requestRegistry(t, b, func(r *http.Request) { r.Header.Set(header, client) })
-			if got != c.wantRemote {
-				t.Errorf("remote registry request: got status %d, want %d", got, c.wantRemote)
+			if got != c.want {
+				t.Errorf("remote registry request: got status %d, want %d", got, c.want)
 			}
+		})
+	}
+}
+
+// A proxy on the node's machine need not add a header, so its requests appear local.
+func TestReachableSecuredNodeRequiresLocalLogin(t *testing.T) {
+	for port, expose := range map[string]func(*broker.Config){
+		"Kafka":    func(c *broker.Config) { c.Listeners[0].Listen = ":0" },
+		"HTTP":     func(c *broker.Config) { c.HTTP = ":0" },
+		"registry": func(c *broker.Config) { hooksOf(c).Registry.Listen = ":0" },
+	} {
+		t.Run(port, func(t *testing.T) {
+			b, _ := startSecuredBroker(t, func(c *broker.Config) {
+				delete(c.Settings, "authorizer.class.name")
+				delete(c.Settings, "super.users")
+				c.Listeners = append(c.Listeners, broker.Listener{Name: "PLAINTEXT", Listen: "127.0.0.1:0"})
+				c.PublicMetrics = true
+				hooksOf(c).Registry = registryhook.New("127.0.0.1:0")
+			}, expose)
+			api := "http://" + startup.LocalAddress(b.Addresses().HTTP)
+			registry := "http://" + startup.LocalAddress(b.RegistryAddress())
+
+			anonymous := &http.Transport{DialContext: new(net.Dialer).DialContext, DisableKeepAlives: true}
+			check := func(transport http.RoundTripper, method, url, header string, want int) {
+				t.Helper()
+				body := strings.NewReader(`{"schema": "\"string\""}`)
+				r, err := http.NewRequestWithContext(t.Context(), method, url, body)
+				if err != nil {
+					t.Fatal(err)
+				}
+				r.Header.Set("Content-Type", "application/json")
+				if header != "" {
+					r.Header.Set(header, "192.0.2.1")
+				}
+
+				resp, err := transport.RoundTrip(r)
+				if err != nil {
+					t.Fatal(err)
+				}
+				defer resp.Body.Close()
+				if resp.StatusCode != want {
+					t.Errorf("%s %s, %T, header %q: got %s, want %d", method, url, transport, header, resp.Status, want)
+				}
+			}
+
+			for _, path := range []string{"/healthz", "/version", "/metrics"} {
+				check(anonymous, http.MethodGet, api+path, "", http.StatusOK)
+			}
+			check(anonymous, http.MethodGet, api+"/console/topics", "", http.StatusUnauthorized)
+			check(anonymous, http.MethodDelete, registry+"/subjects/s", "", http.StatusUnauthorized)
+
+			cli := httpauth.WithLocalToken(anonymous)
+			for _, url := range []string{api + "/admin/status", api + "/debug/stages", registry + "/schemas/types"} {
+				check(anonymous, http.MethodGet, url, "", http.StatusUnauthorized)
+				check(cli, http.MethodGet, url, "", http.StatusOK)
+			}
+			check(cli, http.MethodGet, api+"/admin/status", "X-Forwarded-For", http.StatusUnauthorized)
+			check(cli, http.MethodGet, registry+"/subjects", "X-Forwarded-For", http.StatusUnauthorized)
+			check(cli, http.MethodPost, registry+"/subjects/s/versions", "", http.StatusOK)
 		})
 	}
 }

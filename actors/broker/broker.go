@@ -6,6 +6,7 @@ import (
 	"net"
 	"net/http"
 	"runtime/pprof"
+	"slices"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -34,6 +35,8 @@ type Broker struct {
 	http       *httpapi.Server  // nil if HTTP is disabled
 	registry   *httpapi.Server  // nil if the schema registry is disabled
 	console    *console.Console // nil if the console is disabled
+	// localToken is valid on both HTTP servers. It is nil if HTTP is disabled.
+	localToken *httpauth.LocalToken
 	// stopFollowing stops copying the histories of other nodes. It is nil without a console.
 	stopFollowing func()
 
@@ -62,8 +65,8 @@ func Start(ctx context.Context, c Config) (*Broker, error) {
 	b.nodeConfig.ProfileLabels = profileLabels(ctx)
 	b.captureEvents()
 	for _, step := range []func() error{
-		b.checkDirNotRejected, b.checkListeners, b.startTelemetry, b.bindRegistry, b.startNode, b.serveRegistry,
-		b.startHTTP,
+		b.checkDirNotRejected, b.checkListeners, b.startTelemetry, b.bindRegistry, b.startNode, b.startHTTP,
+		b.serveRegistry,
 	} {
 		if err := step(); err != nil {
 			// Claim the shutdown, so that the handler of a fatal error does not close the
@@ -137,13 +140,17 @@ func (b *Broker) startHTTP() (err error) {
 		return err
 	}
 
-	o := b.gateOptions()
-	o.DistrustLocalChanges = b.isSecured
-	o.LocalToken, err = httpauth.WriteLocalToken(c.Dir, b.http.Address())
+	var further []net.Addr
+	if b.registry != nil {
+		further = append(further, b.registry.Address())
+	}
+	b.localToken, err = httpauth.WriteLocalToken(c.Dir, b.http.Address(), further...)
 	if err != nil {
 		return err
 	}
 
+	o := b.gateOptions()
+	o.DistrustLocalChanges = b.isSecured
 	gate := httpauth.New(o)
 	api := httpapi.Handler(httpapi.Options{
 		Node:          b.node,
@@ -169,6 +176,7 @@ func (b *Broker) gateOptions() httpauth.Options {
 	local, remote := b.anonymousHTTPAccess()
 	return httpauth.Options{
 		Token:       b.config.AdminToken,
+		LocalToken:  b.localToken,
 		Access:      b.node.Authorizer,
 		Users:       b.node.Security().Web(),
 		HostAliases: b.advertisedHosts(),
@@ -197,21 +205,36 @@ func (b *Broker) failOnPanic(next http.Handler) http.Handler {
 // anonymousHTTPAccess reports whether the Kafka listeners' security permits anonymous HTTP requests
 // from this machine and from other machines.
 func (b *Broker) anonymousHTTPAccess() (local, remote bool) {
-	var hasSecuredListener, hasExternalOpenListener bool
+	var hasSecuredListener, hasOpenListener, hasExternalListener bool
 	for _, l := range b.node.Addresses().Listeners {
-		if b.node.Security().Listener(l.Name).RequiresAuthentication() {
-			hasSecuredListener = true
-			continue
-		}
-
-		local = true
-		hasExternalOpenListener = hasExternalOpenListener || !startup.IsLoopback(l.Listen)
+		isSecured := b.node.Security().Listener(l.Name).RequiresAuthentication()
+		hasSecuredListener = hasSecuredListener || isSecured
+		hasOpenListener = hasOpenListener || !isSecured
+		hasExternalListener = hasExternalListener || !startup.IsLoopback(l.Listen)
 	}
 
-	// Beside a secured listener, an open listener is usually private. Its address does not show that,
-	// because a firewall or a container's port mapping can restrict it.
-	isOpenToAll := hasExternalOpenListener && !hasSecuredListener
-	return local, local && (isOpenToAll || b.config.AllowAnonymousHTTP)
+	switch {
+	case !hasOpenListener:
+		return false, false
+	case b.config.AllowAnonymousHTTP:
+		return true, true
+	case !hasSecuredListener:
+		return true, hasExternalListener
+	}
+
+	// Together with a secured listener, an open listener is usually private. Its address does not show
+	// that, because a firewall or a container's port mapping can restrict it. A local address does not
+	// identify a local caller either, because a proxy on this machine need not add a header.
+	return !hasExternalListener && !b.hasExternalNonKafkaPort(), false
+}
+
+// hasExternalNonKafkaPort reports whether other machines can reach an HTTP or peer listener.
+func (b *Broker) hasExternalNonKafkaPort() bool {
+	addresses := []string{b.config.HTTP, b.config.Control.Listen, b.config.Bulk.Listen}
+	if r := b.hooks.Registry; r != nil {
+		addresses = append(addresses, r.Listen)
+	}
+	return slices.ContainsFunc(addresses, func(a string) bool { return a != "" && !startup.IsLoopback(a) })
 }
 
 // watchHTTPServer shuts the broker down gracefully if s fails.

@@ -71,9 +71,10 @@ type Config struct {
 	// AdminToken is the bearer token that grants full access to the HTTP API. If it is set, all
 	// endpoints except the health checks require authentication, even from the local machine.
 	AdminToken string
-	// AllowAnonymousHTTP accepts anonymous HTTP requests from other machines if any of the Listeners
-	// accepts anonymous clients, like http.allow.anonymous. By default, all of them must do so,
-	// and one must be externally reachable.
+	// AllowAnonymousHTTP accepts anonymous HTTP requests from all machines if any of the Listeners
+	// accepts anonymous clients, like http.allow.anonymous. By default, remote requests need all of
+	// them to do so, and one to be externally reachable. If one requires authentication and any port
+	// is externally reachable, local requests must authenticate too.
 	AllowAnonymousHTTP bool
 	// Prometheus is the base URL of the server that the console queries for its dashboards. User
 	// information is sent as basic authentication. If nil, the console has only its built-in charts.

@@ -11,8 +11,6 @@ import (
 	"io"
 	"net"
 	"net/http"
-	"net/http/httptrace"
-	"net/netip"
 	"net/url"
 	"strings"
 	"time"
@@ -125,32 +123,13 @@ func (e *adminEndpoint) attempt(ctx context.Context, method, path string) (*http
 			"the request contains credentials: use an https:// address, or http:// to send them unencrypted")
 	}
 
-	var peer netip.AddrPort // remote address, possibly of a proxy
-	traced := httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(c httptrace.GotConnInfo) {
-		// An unparsable address leaves peer invalid.
-		peer, _ = netip.ParseAddrPort(c.Conn.RemoteAddr().String())
-	}})
-
-	r, err := http.NewRequestWithContext(traced, method, e.url.String()+path, bytes.NewReader(e.body.json))
+	r, err := http.NewRequestWithContext(ctx, method, e.url.String()+path, bytes.NewReader(e.body.json))
 	if err != nil {
 		return nil, cmp.Or(errors.Unwrap(err), err) // The outer error contains the URL.
 	}
 	e.addCredentials(r)
 
-	resp, err := sendOnce(e.transport, r)
-	if err == nil && httpauth.NeedsLocalToken(resp) {
-		if token := httpauth.ReadLocalToken(resp, peer); token != "" {
-			_ = resp.Body.Close() // The body is not needed.
-			r = r.Clone(ctx)
-			r.Body, _ = r.GetBody() // It cannot fail for a bytes.Reader.
-			r.Header.Set("Authorization", "Bearer "+token)
-
-			// The token may go only to the peer that was checked, so the retry must not resolve the
-			// host again.
-			resp, err = sendOnce(pinnedTransport(peer, e.transport), r)
-		}
-	}
-
+	resp, err := sendOnce(httpauth.WithLocalToken(e.transport), r)
 	if err != nil {
 		return nil, e.transportError(errors.Unwrap(err))
 	}
@@ -183,21 +162,11 @@ func (e *adminEndpoint) addCredentials(r *http.Request) {
 	}
 }
 
-func sendOnce(transport *http.Transport, r *http.Request) (*http.Response, error) {
+func sendOnce(transport http.RoundTripper, r *http.Request) (*http.Response, error) {
 	client := http.Client{Transport: transport, CheckRedirect: func(*http.Request, []*http.Request) error {
 		return http.ErrUseLastResponse
 	}}
 	return client.Do(r)
-}
-
-// pinnedTransport returns a copy of base that connects only to peer. It bypasses DNS and proxies.
-func pinnedTransport(peer netip.AddrPort, base *http.Transport) *http.Transport {
-	transport := base.Clone()
-	transport.Proxy = nil
-	transport.DialContext = func(ctx context.Context, network, _ string) (net.Conn, error) {
-		return base.DialContext(ctx, network, peer.String())
-	}
-	return transport
 }
 
 func (e *adminEndpoint) transportError(err error) error {

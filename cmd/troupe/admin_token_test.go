@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/pem"
 	"fmt"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"net/netip"
@@ -109,6 +110,35 @@ func TestAdminClientUsesLocalTokenIfLoginIsInsufficient(t *testing.T) {
 	}
 	if err := change(); err == nil || !strings.Contains(err.Error(), "require an admin token") {
 		t.Errorf("missing token file: got %v, want a request for the token", err)
+	}
+}
+
+func TestRegistryCommandUsesLocalToken(t *testing.T) {
+	server := httptest.NewUnstartedServer(nil)
+	adminAddress := &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)}
+	localToken, err := httpauth.WriteLocalToken(t.TempDir(), adminAddress, server.Listener.Addr())
+	if err != nil {
+		t.Fatal(err)
+	}
+	gate := httpauth.New(httpauth.Options{RequireAuthentication: true, LocalToken: localToken})
+	server.Config.Handler = gate.RequireDescribe(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "[]") })
+	server.Start()
+	defer server.Close()
+	list := func() error {
+		c := rootCommand()
+		c.SetOut(&strings.Builder{})
+		c.SetErr(&strings.Builder{})
+		c.SetArgs([]string{"registry", "subject", "list", "--registry", server.URL})
+		return c.Execute()
+	}
+
+	if err := list(); err != nil {
+		t.Error(err)
+	}
+
+	t.Setenv("TROUPE_X_SCHEMA_REGISTRY_BEARER_AUTH_TOKEN", "wrong")
+	if err := list(); err == nil {
+		t.Error("the local token hid invalid credentials")
 	}
 }
 

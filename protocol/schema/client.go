@@ -21,6 +21,8 @@ type Options struct {
 	TLS       *tls.Config   // nil uses the system defaults
 	Timeout   time.Duration // per request; 0 relies on the context
 	UserAgent string        // defaults to "troupe"
+	// WrapTransport, if not nil, returns the RoundTripper that sends each attempt through base.
+	WrapTransport func(base *http.Transport) http.RoundTripper
 }
 
 // Client is a schema registry client without caching.
@@ -43,8 +45,13 @@ func NewClient(o Options, maxResponseBytes int64) (*Client, error) {
 	transport := http.DefaultTransport.(*http.Transport).Clone()
 	transport.TLSClientConfig = o.TLS
 	transport.MaxIdleConnsPerHost = 8
+	var sender http.RoundTripper = transport
+	if o.WrapTransport != nil {
+		sender = o.WrapTransport(transport)
+	}
+
 	httpClient := &http.Client{
-		Transport: guardedTransport{RoundTripper: transport, maxBytes: maxResponseBytes},
+		Transport: guardedTransport{RoundTripper: sender, maxBytes: maxResponseBytes},
 		Timeout:   o.Timeout,
 		// A redirect could lead to an untrusted host.
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },

@@ -12,6 +12,7 @@
 package httpauth
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"crypto/subtle"
@@ -199,7 +200,9 @@ func (g *Gate) identifyCaller(r *http.Request) (Caller, *Denial) {
 	case g.options.RequireAuthentication:
 		return v, newDenial(http.StatusUnauthorized,
 			"authentication required: log in as a Kafka user, or pass the admin token with --token or "+
-				"TROUPE_ADMIN_TOKEN, or as the password of the user %s", tokenUser)
+				"TROUPE_ADMIN_TOKEN, or as the password of the user %s; on the node's machine, the token in "+
+				"DATA_DIR/%s is also valid; http.allow.anonymous lifts this requirement if a Kafka listener "+
+				"accepts anonymous clients and admin.token is not set", tokenUser, LocalTokenFile)
 	case g.reliesOnLocalAddress(r):
 		return v, newDenial(http.StatusUnauthorized,
 			"authentication required for changes on a secured node, even from its own machine: run the command "+
@@ -457,14 +460,19 @@ func (g *Gate) serveOrDeny(w http.ResponseWriter, r *http.Request, denial *Denia
 	http.Error(w, denial.Reason, denial.Code)
 }
 
-// writeChallenge sets the WWW-Authenticate headers. For local callers it includes the path of the
-// local token file.
-func (g *Gate) writeChallenge(w http.ResponseWriter, r *http.Request) {
-	bearer := "Bearer"
-	if g.options.LocalToken != nil && NonLocalReason(r) == "" && !IsForwarded(r) {
-		bearer += fmt.Sprintf(" token_file=%q", g.options.LocalToken.File)
+// LocalTokenChallenge returns the WWW-Authenticate value that names the local token's file, or ""
+// unless r is a direct request from this machine.
+func (g *Gate) LocalTokenChallenge(r *http.Request) string {
+	isLocal := !isRemoteOrProxied(r) && isLocalHostName(r.Host, g.options.HostAliases...) && crossSiteReason(r) == ""
+	if g.options.LocalToken == nil || !isLocal {
+		return ""
 	}
-	w.Header().Add("WWW-Authenticate", bearer)
+	return fmt.Sprintf("Bearer token_file=%q", g.options.LocalToken.File)
+}
+
+// writeChallenge sets the WWW-Authenticate headers.
+func (g *Gate) writeChallenge(w http.ResponseWriter, r *http.Request) {
+	w.Header().Add("WWW-Authenticate", cmp.Or(g.LocalTokenChallenge(r), "Bearer"))
 
 	if g.options.Users != nil && (g.rejectsAnonymous(r) || !g.hasNoAuthorizer()) {
 		w.Header().Add("WWW-Authenticate", `Basic realm="troupe", charset="UTF-8"`)

@@ -1,11 +1,13 @@
 package httpauth
 
 import (
+	"context"
 	"crypto/rand"
 	"errors"
 	"fmt"
 	"net"
 	"net/http"
+	"net/http/httptrace"
 	"net/netip"
 	"os"
 	"path/filepath"
@@ -16,10 +18,10 @@ import (
 )
 
 // LocalToken is an admin token for programs that can read the node's data directory, such as the
-// local CLI. It is regenerated at each start. It ends with the node's HTTP address, so that clients
-// do not send it elsewhere:
+// local CLI. It is regenerated at each start. It ends with the addresses of the node's HTTP
+// servers, so that clients do not send it elsewhere. The admin API comes last:
 //
-//	troupe-local-RANDOM@127.0.0.1:9094
+//	troupe-local-RANDOM+127.0.0.1:8081@127.0.0.1:9094
 //
 // Only ReadLocalToken and the upgrade check parse it; clients send the whole string.
 type LocalToken struct {
@@ -34,17 +36,19 @@ const (
 	localTokenPrefix = "troupe-local-"
 )
 
-// WriteLocalToken generates a token for the HTTP address addr and writes it atomically to dir.
-func WriteLocalToken(dir string, addr net.Addr) (*LocalToken, error) {
+// WriteLocalToken generates a token for the addresses of the admin API and any further HTTP
+// servers, and writes it atomically to dir.
+func WriteLocalToken(dir string, admin net.Addr, further ...net.Addr) (*LocalToken, error) {
 	dir, err := filepath.Abs(dir)
 	if err != nil {
 		return nil, err
 	}
 
-	t := &LocalToken{
-		File:  filepath.Join(dir, LocalTokenFile),
-		token: localTokenPrefix + rand.Text() + "@" + addr.String(),
+	t := &LocalToken{File: filepath.Join(dir, LocalTokenFile), token: localTokenPrefix + rand.Text()}
+	for _, addr := range further {
+		t.token += "+" + addr.String()
 	}
+	t.token += "@" + admin.String()
 
 	tmp := t.File + ".new"
 
@@ -71,9 +75,52 @@ func (t *LocalToken) valueOrEmpty() string {
 // (RFC 6750).
 const insufficientScopeChallenge = `Bearer error="insufficient_scope"`
 
-// NeedsLocalToken reports whether a client should repeat its request with the local token. It
+// WithLocalToken returns a RoundTripper that sends requests through base. If a node on this machine
+// finds the credentials missing or insufficient, it repeats the request with that node's local
+// token, provided that the file is readable. A request with a body must have GetBody.
+func WithLocalToken(base *http.Transport) http.RoundTripper { return localTokenTransport{base: base} }
+
+type localTokenTransport struct{ base *http.Transport }
+
+// RoundTrip implements http.RoundTripper.
+func (t localTokenTransport) RoundTrip(r *http.Request) (*http.Response, error) {
+	var peer netip.AddrPort // remote address, possibly of a proxy
+	traced := httptrace.WithClientTrace(r.Context(), &httptrace.ClientTrace{GotConn: func(c httptrace.GotConnInfo) {
+		// An unparsable address leaves peer invalid.
+		peer, _ = netip.ParseAddrPort(c.Conn.RemoteAddr().String())
+	}})
+
+	resp, err := t.base.RoundTrip(r.WithContext(traced))
+	if err != nil || !needsLocalToken(resp) {
+		return resp, err
+	}
+	token := ReadLocalToken(resp, peer)
+	if token == "" {
+		return resp, nil
+	}
+	_ = resp.Body.Close() // The body is not needed.
+
+	r = r.Clone(r.Context())
+	r.Header.Set("Authorization", "Bearer "+token)
+	if r.GetBody != nil {
+		if r.Body, err = r.GetBody(); err != nil {
+			return nil, err
+		}
+	}
+
+	// The token may go only to the peer that was checked, so the retry bypasses DNS and proxies.
+	pinned := t.base.Clone()
+	pinned.Proxy = nil
+	pinned.DisableKeepAlives = true
+	pinned.DialContext = func(ctx context.Context, network, _ string) (net.Conn, error) {
+		return t.base.DialContext(ctx, network, peer.String())
+	}
+	return pinned.RoundTrip(r)
+}
+
+// needsLocalToken reports whether a client should repeat its request with the local token. It
 // should not after invalid credentials, because that would hide the mistake.
-func NeedsLocalToken(resp *http.Response) bool {
+func needsLocalToken(resp *http.Response) bool {
 	sentCredentials := resp.Request.Header.Get("Authorization") != ""
 	wereInsufficient := slices.Contains(resp.Header.Values("WWW-Authenticate"), insufficientScopeChallenge)
 	return resp.StatusCode == http.StatusUnauthorized && (!sentCredentials || wereInsufficient)
@@ -111,8 +158,13 @@ func ReadLocalToken(resp *http.Response, peer netip.AddrPort) string {
 
 // tokenMatchesAddress reports whether the token's node listens on the local address peer.
 func tokenMatchesAddress(token string, peer netip.AddrPort) bool {
-	_, text, _ := strings.Cut(token, "@")
-	bound, err := netip.ParseAddrPort(text)
+	addresses := strings.FieldsFunc(token, func(c rune) bool { return c == '+' || c == '@' })[1:]
+	return slices.ContainsFunc(addresses, func(address string) bool { return listensOn(address, peer) })
+}
+
+// listensOn reports whether a server that is bound to address accepts connections to peer.
+func listensOn(address string, peer netip.AddrPort) bool {
+	bound, err := netip.ParseAddrPort(address)
 	if err != nil || bound.Port() != peer.Port() {
 		return false
 	}

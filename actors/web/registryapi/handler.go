@@ -127,6 +127,9 @@ func (r *request) dispatch() (any, error) {
 	var denial *httpauth.Denial
 	r.caller, denial = r.gate.AuthenticateClient(r.http)
 	if denial != nil {
+		if challenge := r.gate.LocalTokenChallenge(r.http); challenge != "" && denial.Code == http.StatusUnauthorized {
+			r.response.Header().Add("WWW-Authenticate", challenge)
+		}
 		return nil, registry.Errorf(registry.Code(denial.Code), "%s", denial.Reason)
 	}
 
@@ -205,7 +208,7 @@ func (r *request) respond(body any, err error) {
 			e = registry.Errorf(http.StatusInternalServerError, "%v", err)
 		}
 		if e.Code.Status() == http.StatusUnauthorized {
-			w.Header().Set("WWW-Authenticate", `Basic realm="troupe", charset="UTF-8"`)
+			w.Header().Add("WWW-Authenticate", `Basic realm="troupe", charset="UTF-8"`)
 		}
 		r.writeStatus(e.Code.Status())
 		body = e

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/troupe-mq/troupe/actors/web/httpauth"
 	"github.com/troupe-mq/troupe/protocol/schema"
 )
 
@@ -122,5 +123,7 @@ func (s settings) registryOptions(address, version string) (*schema.Options, err
 		Token:     s["schema.registry.bearer.auth.token"],
 		TLS:       c,
 		UserAgent: "troupe/" + version,
+
+		WrapTransport: httpauth.WithLocalToken,
 	}, nil
 }

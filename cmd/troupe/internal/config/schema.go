@@ -118,9 +118,10 @@ var Settings = []Setting{
 			"https://host:port to enable TLS with ssl.keystore.location or " +
 			"listener.name.https.ssl.keystore.location."},
 	{Name: "http.allow.anonymous", Group: "Network", Default: "false",
-		Doc: "Accept anonymous requests from other machines in the admin API and the schema registry if " +
+		Doc: "Accept anonymous requests from all machines in the admin API and the schema registry if " +
 			"any Kafka listener accepts anonymous clients. They have the permissions of User:ANONYMOUS. If " +
-			"false, they are accepted only if no listener requires authentication and one is externally reachable.",
+			"false, remote ones are accepted only if no listener requires authentication and one is externally " +
+			"reachable. Local ones are rejected if a listener requires it and any port is externally reachable.",
 		validate: oneOf("true", "false"), ignoreCase: true},
 	{Name: "console.enabled", Group: "Network", Default: "auto",
 		Doc: "Access to the web console at http.listen. auto allows local browsers and users " +
