@@ -30,6 +30,7 @@ type device struct {
 	mu              sync.Mutex
 	latency         time.Duration
 	iops, bandwidth *rate.Limiter
+	pausedUntil     time.Time
 	counts          Counts
 }
 
@@ -48,6 +49,22 @@ func (d *device) setModel(m Model) {
 	d.bandwidth = newLimiter(m.MiBPerSecond<<20, burstBytes)
 }
 
+// pause holds the requests that arrive within the given duration until it has elapsed.
+func (d *device) pause(duration time.Duration) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.pausedUntil = time.Now().Add(duration)
+}
+
+// startTimeLocked returns the earliest time at which a new request can start. The caller must hold
+// d.mu.
+func (d *device) startTimeLocked() time.Time {
+	if now := time.Now(); now.After(d.pausedUntil) {
+		return now
+	}
+	return d.pausedUntil
+}
+
 func (d *device) readCounts() Counts {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -62,11 +79,11 @@ func (d *device) schedule(size int, requests, bytes *int64) time.Time {
 	*requests++
 	*bytes += int64(size)
 
-	now := time.Now()
-	iopsDelay := d.iops.ReserveN(now, 1).DelayFrom(now)
-	bandwidthDelay := d.bandwidth.ReserveN(now, size).DelayFrom(now)
+	start := d.startTimeLocked()
+	iopsDelay := d.iops.ReserveN(start, 1).DelayFrom(start)
+	bandwidthDelay := d.bandwidth.ReserveN(start, size).DelayFrom(start)
 	queued := max(iopsDelay, bandwidthDelay)
-	return now.Add(queued + d.latency)
+	return start.Add(queued + d.latency)
 }
 
 func (d *device) GetAttr(_ <-chan struct{}, _ *fuse.GetAttrIn, out *fuse.AttrOut) fuse.Status {
@@ -97,7 +114,10 @@ func (d *device) Write(_ <-chan struct{}, in *fuse.WriteIn, data []byte) (uint32
 // Fsync receives the cache flushes of the loop device.
 func (d *device) Fsync(<-chan struct{}, *fuse.FsyncIn) fuse.Status {
 	d.mu.Lock()
-	defer d.mu.Unlock()
 	d.counts.Flushes++
+	due := d.startTimeLocked()
+	d.mu.Unlock()
+
+	nanosleep.Until(due)
 	return fuse.OK
 }

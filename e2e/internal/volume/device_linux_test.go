@@ -31,3 +31,22 @@ func TestScheduleAppliesLatencyAndLimits(t *testing.T) {
 		})
 	}
 }
+
+func TestPauseDelaysRequestsUntilItEnds(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var d device
+		d.setModel(Model{Latency: time.Millisecond})
+		d.pause(3 * time.Second)
+
+		for _, step := range []struct{ sleep, want time.Duration }{
+			{0, 3001 * time.Millisecond},
+			{time.Second, 2001 * time.Millisecond},
+			{5 * time.Second, time.Millisecond},
+		} {
+			time.Sleep(step.sleep)
+			if got := time.Until(d.schedule(4096, &d.counts.Writes, &d.counts.WrittenBytes)); got != step.want {
+				t.Errorf("a write completes after %s, want %s", got, step.want)
+			}
+		}
+	})
+}

@@ -66,7 +66,14 @@ func serve() (err error) {
 	defer d.setModel(Model{}) // unmounting writes all dirty pages
 
 	err = responses.Encode(mountPoint)
-	for err == nil && requests.Decode(&struct{}{}) == nil {
+	for err == nil {
+		var r request
+		if requests.Decode(&r) != nil {
+			break
+		}
+		if r.Pause > 0 {
+			d.pause(r.Pause)
+		}
 		err = responses.Encode(d.readCounts())
 	}
 	return err

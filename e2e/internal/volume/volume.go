@@ -40,13 +40,17 @@ type Counts struct {
 }
 
 // serverEnv is set in the environment of the child process. The child reads a config from stdin and
-// writes the mount point to stdout. It then responds to each further value with Counts. All values
-// are JSON.
+// writes the mount point to stdout. It then responds to each request with Counts. All values are
+// JSON.
 const serverEnv = "E2E_VOLUME_SERVER"
 
 type config struct {
 	Model Model
 	Bytes int64
+}
+
+type request struct {
+	Pause time.Duration // zero only reads the counts
 }
 
 // Volume is a mounted volume. It is not safe for concurrent use.
@@ -93,8 +97,8 @@ func Mount(model Model, bytes int64) (*Volume, error) {
 	return v, nil
 }
 
-func (v *Volume) call(request, response any) error {
-	err := json.NewEncoder(v.requests).Encode(request)
+func (v *Volume) call(message, response any) error {
+	err := json.NewEncoder(v.requests).Encode(message)
 	if err == nil {
 		err = v.responses.Decode(response)
 	}
@@ -106,9 +110,12 @@ func (v *Volume) call(request, response any) error {
 
 // Counts returns the totals since the volume was created.
 func (v *Volume) Counts() (c Counts, err error) {
-	err = v.call(struct{}{}, &c)
+	err = v.call(request{}, &c)
 	return c, err
 }
+
+// Pause holds all new requests, including cache flushes, for d. It returns immediately.
+func (v *Volume) Pause(d time.Duration) error { return v.call(request{Pause: d}, &Counts{}) }
 
 // Close unmounts the volume and deletes its data. I/O on files that are still open then fails.
 // Further calls return the same result.
