@@ -62,11 +62,11 @@ type compareOptions struct {
 	systems, only []string
 	networkFile   string
 
-	javaVersion  string
-	tlsListener  cluster.Option
-	tlsClient    *tls.Config
-	sharedKafka  func() *cluster.Cluster // starts the cluster on the first call
-	kafkaVolumes []*volume.Volume
+	javaVersion string
+	tlsListener cluster.Option
+	tlsClient   *tls.Config
+	sharedKafka func() (*cluster.Cluster, []*volume.Volume) // starts the cluster on the first call
+	results     *comparison                                 // set by runRounds
 }
 
 // compareCommand returns the command that compares Troupe with Apache Kafka.
@@ -81,6 +81,8 @@ func compareCommand() *cobra.Command {
 	f.StringSliceVar(&o.systems, "systems", localSystems, "systems to measure")
 	f.IntVar(&o.JSONRate, "json-rate", 1000, "records per second in the json workload")
 	f.DurationVar(&o.RateDuration, "rate-duration", 5*time.Minute, "measured duration of the rate workload")
+	f.IntVar(&o.BacklogMiB, "backlog-mib", 1024, "size of the topics of the backlog and queue workloads in MiB")
+	f.IntVar(&o.Kills, "kills", defaultKills, "number of kills in the crash workload")
 	f.IntVar(&o.JITFactor, "jit-factor", 1, "multiplier of the warm-up limits; 0 warms up for two windows")
 	f.StringSliceVar(&o.only, "only", workloadNames(), "workloads to run")
 	f.StringSliceVar(&o.Brokers, "brokers", nil, "saturate and measure this existing cluster instead (host:port)")
@@ -113,8 +115,11 @@ func (o *compareOptions) compare(ctx context.Context) error {
 		checkNames("--systems", o.systems, localSystems...)); err != nil {
 		return err
 	}
-	if o.rounds < 0 || o.JITFactor < 0 || o.JSONRate < 1 {
-		return errors.New("--rounds and --jit-factor must not be negative, and --json-rate must be positive")
+	if o.rounds < 0 || o.JITFactor < 0 {
+		return errors.New("--rounds and --jit-factor must not be negative")
+	}
+	if o.JSONRate < 1 || o.BacklogMiB < 1 || o.Kills < 1 {
+		return errors.New("--json-rate, --backlog-mib and --kills must be positive")
 	}
 	if o.RateDuration < max(latencyInterval, o.Window) {
 		return fmt.Errorf("--rate-duration must be at least %s", max(latencyInterval, o.Window))
@@ -130,10 +135,7 @@ func (o *compareOptions) compare(ctx context.Context) error {
 			return fmt.Errorf("create a TLS certificate: %w", err)
 		}
 		// All Kafka runs share one cluster, because its JVMs can take longer than a run to warm up.
-		o.sharedKafka = sync.OnceValue(func() (c *cluster.Cluster) {
-			c, o.kafkaVolumes = o.startKafka(ctx, h)
-			return c
-		})
+		o.sharedKafka = sync.OnceValues(func() (*cluster.Cluster, []*volume.Volume) { return o.startKafka(ctx, h) })
 		return o.runRounds(ctx, o.measureRun)
 	})
 }
@@ -167,6 +169,7 @@ func (o *compareOptions) runRounds(ctx context.Context, execute func(context.Con
 	if err != nil {
 		return err
 	}
+	o.results = c
 
 	var failures error
 	for round := range o.rounds {
@@ -180,8 +183,11 @@ func (o *compareOptions) runRounds(ctx context.Context, execute func(context.Con
 				continue
 			}
 
+			// Each workload saves the run, which must be resumed if this process is killed.
+			r.Failure = "the run has not finished"
+			err := execute(ctx, r)
 			r.Failure = ""
-			if err := execute(ctx, r); err != nil {
+			if err != nil {
 				r.Failure = err.Error()
 				failures = errors.Join(failures, fmt.Errorf("round %d, %s: %w", r.Round, system, err))
 			}
@@ -249,7 +255,7 @@ func (o *compareOptions) loadComparison() (*comparison, error) {
 
 	fingerprint := fmt.Sprintf("%x", sha256.Sum256(
 		fmt.Appendln(binary, kafkaVersion, o.Window, o.RetentionMiB, o.Producers, o.JSONRate, o.JITFactor,
-			o.Brokers, o.only, o.Volume, o.RateDuration, o.javaVersion)))
+			o.Brokers, o.only, o.Volume, o.RateDuration, o.BacklogMiB, o.Kills, o.javaVersion)))
 
 	c.Runs = slices.DeleteFunc(c.Runs, func(r *run) bool { return r.Failure != "" && len(r.Values) == 0 })
 	if len(c.Runs) == 0 {
@@ -278,7 +284,8 @@ func (o *compareOptions) startKafka(ctx context.Context, h *Host) (*cluster.Clus
 
 	volumes, onVolumes := o.mountVolumes(h, 3)
 	c := startCluster(h, 3, cluster.WithFlavor(cluster.Kafka{Jars: jars, Stock: true}), o.tlsListener, onVolumes,
-		cluster.Set("offsets.topic.num.partitions", "3"), cluster.Set("transaction.state.log.num.partitions", "3"))
+		cluster.Set("offsets.topic.num.partitions", "3"), cluster.Set("transaction.state.log.num.partitions", "3"),
+		cluster.Set("share.coordinator.state.topic.num.partitions", "3"))
 	return c, volumes
 }
 
@@ -286,12 +293,11 @@ func isKafka(system string) bool { return system == kafka || system == kafkaFsyn
 
 // kafkaFor returns the Kafka cluster for a workload. A cluster that is not shared runs until h
 // finishes.
-func (o *compareOptions) kafkaFor(ctx context.Context, h *Host, w workload) *cluster.Cluster {
+func (o *compareOptions) kafkaFor(ctx context.Context, h *Host, w workload) (*cluster.Cluster, []*volume.Volume) {
 	if !w.killsNode {
 		return o.sharedKafka()
 	}
-	c, _ := o.startKafka(ctx, h)
-	return c
+	return o.startKafka(ctx, h)
 }
 
 // withSystem calls f with the workload's Kafka cluster, the existing cluster or a new Troupe
@@ -299,7 +305,8 @@ func (o *compareOptions) kafkaFor(ctx context.Context, h *Host, w workload) *clu
 func (o *compareOptions) withSystem(ctx context.Context, system string, w workload, f func(*target)) error {
 	if isKafka(system) {
 		return withHost(func(h *Host) error { // converts a failed start to an error
-			return o.withCluster(ctx, o.kafkaFor(ctx, h, w), func(t *target) {
+			c, volumes := o.kafkaFor(ctx, h, w)
+			return o.withCluster(ctx, c, volumes, func(t *target) {
 				t.setKafkaFsync(system == kafkaFsync)
 				f(t)
 			})
@@ -328,6 +335,19 @@ func (t *target) setKafkaFsync(enabled bool) {
 	t.check(altered[0].Err, "set "+flush.Name)
 }
 
+// prepareData calls write, which is not measured, and flushes the disks. Kafka with fsync does not
+// sync each of these writes, because filling a topic would take minutes on a volume.
+func (r *runner) prepareData(write func()) {
+	if r.System == kafkaFsync {
+		r.setKafkaFsync(false)
+	}
+	write()
+	syncDisks()
+	if r.System == kafkaFsync {
+		r.setKafkaFsync(true)
+	}
+}
+
 func (o *compareOptions) measureRun(ctx context.Context, r *run) error {
 	ticks := readCPUTicks()
 	err := o.runWorkloads(ctx, r, func(w workload) error {
@@ -335,6 +355,9 @@ func (o *compareOptions) measureRun(ctx context.Context, r *run) error {
 			clusterIsReused := !t.isLocalTroupe() && !w.killsNode
 			if clusterIsReused {
 				defer t.deleteTopics()
+			}
+			if w.measuresLatency {
+				t.startDiskProbe()
 			}
 			w.run(&runner{target: t, run: r, tls: o.tlsClient})
 		})
@@ -346,18 +369,20 @@ func (o *compareOptions) measureRun(ctx context.Context, r *run) error {
 
 	if isKafka(r.System) && ctx.Err() == nil {
 		err = errors.Join(err, withHost(func(*Host) error {
-			return o.withCluster(ctx, o.sharedKafka(), func(t *target) { o.quiesceKafka(t, r) })
+			c, volumes := o.sharedKafka()
+			return o.withCluster(ctx, c, volumes, func(t *target) { o.quiesceKafka(t, r) })
 		}))
 	}
 	return err
 }
 
-// runWorkloads measures the selected workloads that r has not completed. It continues after a
-// failure.
+// runWorkloads measures the selected workloads that r has not completed, and saves the results
+// after each. It continues after a failure.
 func (o *compareOptions) runWorkloads(ctx context.Context, r *run, measure func(workload) error) (failures error) {
 	for _, w := range workloads {
 		pending := slices.Contains(o.only, w.name) && !slices.Contains(r.Completed, w.name)
-		if !pending || slices.Contains(w.skippedOn, r.System) || ctx.Err() != nil {
+		skipped := slices.Contains(w.skippedOn, r.System) || w.needsVolumes && o.Volume == nil
+		if !pending || skipped || ctx.Err() != nil {
 			continue
 		}
 
@@ -368,6 +393,7 @@ func (o *compareOptions) runWorkloads(ctx context.Context, r *run, measure func(
 			continue
 		}
 		r.Completed = append(r.Completed, w.name)
+		failures = errors.Join(failures, o.saveComparison(o.results))
 	}
 	return errors.Join(failures, ctx.Err())
 }
@@ -389,7 +415,7 @@ func (o *compareOptions) quiesceKafka(t *target, r *run) {
 		n.Crash()
 		t.check(os.RemoveAll(n.Data()), "delete Kafka's data")
 	}
-	for _, v := range o.kafkaVolumes {
+	for _, v := range t.volumes {
 		t.check(v.Close(), "remove Kafka's volume")
 	}
 }

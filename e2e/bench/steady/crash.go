@@ -12,23 +12,23 @@ import (
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 )
 
-// crashKills is the number of kills in one run. A single kill says little: the same cluster stalls
-// the client for either 0.02 s or 5 s, its minimum interval between metadata requests.
-const crashKills = 4
+// defaultKills is the number of kills in one run. One kill is not representative: the same cluster
+// stalls the client for either 0.02 s or 5 s, its minimum interval between metadata requests.
+const defaultKills = 4
 
 // measureCrash kills a partition leader several times, and records the longest stall. The last node
 // stays down, so the cluster must not be reused.
 func (r *runner) measureCrash() {
 	var longest time.Duration
-	for kill := 1; kill <= crashKills; kill++ {
+	for kill := 1; kill <= r.Kills; kill++ {
 		// Kafka returns leaderships to a restarted node only after minutes, so use a new topic.
 		topic := r.createTopic(fmt.Sprintf("crash-%d", kill), partitions)
 
 		victim, stall := r.killLeaderDuringLoad(topic)
-		r.Logf("  kill %d of %d: the longest stall was %.2f s", kill, crashKills, stall.Seconds())
+		r.Logf("  kill %d of %d: the longest stall was %.2f s", kill, r.Kills, stall.Seconds())
 		longest = max(longest, stall)
 
-		if kill < crashKills {
+		if kill < r.Kills {
 			victim.Start()
 			r.cluster.WaitInSync(topic)
 		}
@@ -46,8 +46,7 @@ func (r *runner) killLeaderDuringLoad(topic string) (victim *cluster.Node, stall
 	r.check(err, "create client")
 	defer cl.Close()
 
-	l := &load{name: "crash"}
-	l.ctx, l.fail = context.WithCancelCause(r.ctx)
+	l := r.newLoad("crash")
 	defer l.fail(nil)
 
 	// Connection setup must not count as a stall.
@@ -85,9 +84,7 @@ func produceAndFlush(l *load, cl *kgo.Client, d time.Duration) {
 	const recordsPerSecond = 200
 	pace(l.ctx, recordsPerSecond, d, func(due time.Time) {
 		// Without distinct keys, the default partitioner would write to one partition at a time.
-		record := newRecord(recordBytes)
-		record.Key = encodeSendTime(due)
-		cl.Produce(l.ctx, record, func(_ *kgo.Record, err error) { l.record(due, err) })
+		cl.Produce(l.ctx, newTimedRecord(due), func(_ *kgo.Record, err error) { l.record(due, err) })
 	})
 
 	ctx, cancel := context.WithTimeout(l.ctx, requestTimeout)

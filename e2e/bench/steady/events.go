@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/binary"
 	"fmt"
-	"math"
 	"math/rand/v2"
 	"runtime"
 	"time"
@@ -27,6 +26,13 @@ func newJSONRecord(due time.Time) *kgo.Record {
 
 	// The closing brackets replace the comma after the last item.
 	return &kgo.Record{Key: encodeSendTime(due), Value: append(value[:len(value)-1], "]}"...)}
+}
+
+// newTimedRecord returns a record whose latency startConsumers measures.
+func newTimedRecord(due time.Time) *kgo.Record {
+	r := newRecord(recordBytes)
+	r.Key = encodeSendTime(due)
+	return r
 }
 
 // encodeSendTime returns the key from which startConsumers measures a record's latency.
@@ -68,10 +74,7 @@ func (r *runner) measureJSON() {
 	w := r.measureLoad(consumers, maxWarmUpWindows, windows)
 	r.check(context.Cause(producer.ctx), "produce")
 
-	if want := float64(2 * r.JSONRate); math.Abs(w.rate()-want) > tolerance*want {
-		r.warn("json delivered %.0f records/s instead of %.0f", w.rate(), want)
-	}
-
+	r.checkRate("json", w, 2*r.JSONRate)
 	if r.cluster == nil {
 		return
 	}

@@ -8,9 +8,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // orderMarker occurs once in each order.
@@ -34,7 +32,7 @@ func newOrder(i int) *kgo.Record {
 // produceOrders writes n orders in batches of 16 KiB, which is the Java producer's default.
 func (t *target) produceOrders(topic string, n int, options ...kgo.Opt) {
 	cl := t.newClient(append(options,
-		kgo.DefaultProduceTopic(topic), kgo.ProducerBatchMaxBytes(16<<10), kgo.ProducerLinger(time.Second))...)
+		kgo.DefaultProduceTopic(topic), kgo.ProducerBatchMaxBytes(javaBatchBytes), kgo.ProducerLinger(time.Second))...)
 	defer cl.Close()
 	t.produceAll(cl, n, newOrder)
 }
@@ -144,27 +142,6 @@ func prepareAvro(t *featureTarget) []featureOp {
 		t.cliAppend("produce validated < lines", "validated"),
 		t.cli("consume orders --exit", allItems, expectation{t.size, `"` + orderMarker + `"`}),
 	}, t.searchAndCopy("orders", "sink")...)
-}
-
-// newShareGroup returns the option to join a new group that starts at the first record.
-func (t *featureTarget) newShareGroup(enabledSettings ...string) kgo.Opt {
-	group := kmsg.IncrementalAlterConfigsRequestResource{
-		ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: fmt.Sprint("workers-", rand.Uint64()),
-		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{
-			{Name: "share.auto.offset.reset", Value: new("earliest")},
-		},
-	}
-	for _, name := range enabledSettings {
-		group.Configs = append(group.Configs,
-			kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: name, Value: new("true")})
-	}
-
-	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
-	req.Resources = append(req.Resources, group)
-	resp, err := req.RequestWith(t.ctx, t.nodes()[0].Broker())
-	t.check(err, "configure a share group")
-	t.check(kerr.ErrorForCode(resp.Resources[0].ErrorCode), "configure a share group")
-	return kgo.ShareGroup(group.ResourceName)
 }
 
 func prepareShareGroups(t *featureTarget) []featureOp {

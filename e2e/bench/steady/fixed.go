@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
-	"github.com/troupe-mq/troupe/e2e/internal/volume"
 )
 
 // fixedWorkload repeats an operation that waits for its responses. Unlike a load, it sends the same
@@ -78,8 +77,7 @@ var fixedWorkloads = []fixedWorkload{
 // fixedTarget is a cluster that is ready to run a fixedWorkload.
 type fixedTarget struct {
 	*target
-	tls     *tls.Config      // trusts the brokers
-	volumes []*volume.Volume // empty on the local disk
+	tls     *tls.Config // trusts the brokers
 	operate operation
 }
 
@@ -94,7 +92,8 @@ func (o *options) startFixed(ctx context.Context, h *Host, w fixedWorkload, sett
 	defaults := []cluster.Option{listener, onVolumes, cluster.Set("log.retention.check.interval.ms", "1000")}
 	c := startCluster(h, w.nodes, slices.Concat(defaults, settings)...)
 
-	t := &fixedTarget{target: o.newTarget(ctx, h, c), tls: clientTLS, volumes: volumes}
+	t := &fixedTarget{target: o.newTarget(ctx, h, c), tls: clientTLS}
+	t.volumes = volumes
 	t.operate = w.prepare(t)
 	return t
 }

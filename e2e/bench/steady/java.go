@@ -7,6 +7,7 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 )
@@ -31,31 +32,50 @@ func readJavaVersion(ctx context.Context) string {
 	return firstLine
 }
 
-// measureJavaTools runs kafka-producer-perf-test and then kafka-consumer-perf-test.
+// javaToolTimeout allows for Kafka with fsync, which writes small batches slowly.
+const javaToolTimeout = 10 * time.Minute
+
+// measureJavaTools runs kafka-producer-perf-test with large batches and with its default settings,
+// and then kafka-consumer-perf-test. The topic has reached its retention before they start.
 func (r *runner) measureJavaTools() {
-	topic := r.createTopic("java", partitions)
-	records := max(1, int(200_000*r.Window.Seconds()))
+	var topic string
+	r.prepareData(func() {
+		var filling *load
+		topic, filling = r.startBulk()
+		defer filling.stop()
+		r.awaitRetention(topic, func() { r.sample(series{}, 1, filling) })
+	})
 	before := r.usage()
 
-	produced := r.runJavaTool("ProducerPerformance", topic, records, producerSummary,
-		"--record-size", fmt.Sprint(recordBytes), "--throughput", "-1",
-		"--command-property", "acks=all", "batch.size=131072")
-	r.Values["java.produced"] = produced[0]
-	r.Values["java.p50"] = produced[1]
-	r.Values["java.p99"] = produced[2]
+	// Each producer writes as much as the topic retains.
+	records := int(partitions * r.RetentionMiB * MiB / recordBytes)
+	r.measureJavaProducer("java", topic, records, "--command-property", "acks=all", "batch.size=131072")
+	r.measureJavaProducer("java-defaults", topic, records)
 
-	r.Values["java.consumed"] = r.runJavaTool("ConsumerPerformance", topic, records, consumerSummary,
+	// The topic can retain fewer records, because its size includes their overhead.
+	r.Values["java.consumed"] = r.runJavaTool("ConsumerPerformance", topic, records*3/4, consumerSummary,
 		"--group", topic, "--timeout", "60000")[0]
 	r.recordUsage("java", window{Usage: r.usage().Since(before)})
 }
 
-// runJavaTool checks that a tool processes all records, and returns the other numbers in its
-// summary.
+func (r *runner) measureJavaProducer(name, topic string, records int, args ...string) {
+	r.drainProbe()
+	produced := r.runJavaTool("ProducerPerformance", topic, records, producerSummary,
+		append([]string{"--record-size", fmt.Sprint(recordBytes), "--throughput", "-1"}, args...)...)
+
+	r.Values[name+".produced"] = produced[0]
+	r.Values[name+".p50"] = produced[1]
+	r.Values[name+".p99"] = produced[2]
+	r.recordProbe(name, r.drainProbe())
+}
+
+// runJavaTool checks that a tool processes at least the given number of records, and returns the
+// other numbers in its summary. The consumer exceeds that number in its last poll.
 func (t *target) runJavaTool(class, topic string, records int, summary *regexp.Regexp, args ...string) []float64 {
 	jars, err := cluster.KafkaJars(t.ctx, kafkaVersion)
 	t.check(err, "download Kafka")
 
-	ctx, cancel := context.WithTimeout(t.ctx, requestTimeout)
+	ctx, cancel := context.WithTimeout(t.ctx, javaToolTimeout)
 	defer cancel()
 	out, err := exec.CommandContext(ctx, "java", append([]string{
 		"-Xmx512M", "-Duser.language=en", "-Duser.country=US", "-cp", jars + "/*", "org.apache.kafka.tools." + class,
@@ -64,15 +84,17 @@ func (t *target) runJavaTool(class, topic string, records int, summary *regexp.R
 	t.Logf("%s", out)
 	t.check(err, "run "+class)
 
-	m := summary.FindStringSubmatch(string(out))
-	if m == nil || m[1] != fmt.Sprint(records) {
-		t.Fatalf("%s did not report %d records; see its output above", class, records)
+	var numbers []float64
+	if m := summary.FindStringSubmatch(string(out)); m != nil {
+		for _, text := range m[1:] {
+			number, err := strconv.ParseFloat(text, 64)
+			t.check(err, "parse the output of "+class)
+			numbers = append(numbers, number)
+		}
 	}
 
-	numbers := make([]float64, len(m)-2)
-	for i := range numbers {
-		numbers[i], err = strconv.ParseFloat(m[i+2], 64)
-		t.check(err, "parse the output of "+class)
+	if len(numbers) == 0 || numbers[0] < float64(records) {
+		t.Fatalf("%s did not report %d records; see its output above", class, records)
 	}
-	return numbers
+	return numbers[1:]
 }

@@ -15,6 +15,9 @@ const (
 	busyPartitions = 1000
 	recordBytes    = 1 << 10
 	lowRateBytes   = 4 << 10
+
+	maxBatchBytes  = 128 << 10 // unless a workload overrides it
+	javaBatchBytes = 16 << 10  // the Java producer's default
 )
 
 var randomBytes = sync.OnceValue(func() []byte {
@@ -46,6 +49,13 @@ type load struct {
 	latencies  []time.Duration
 }
 
+// newLoad returns a load without clients or a stop function.
+func (t *target) newLoad(name string) *load {
+	l := &load{name: name}
+	l.ctx, l.fail = context.WithCancelCause(t.ctx)
+	return l
+}
+
 // record counts a completed operation. A zero start time omits its latency.
 func (l *load) record(start time.Time, err error) {
 	if err != nil {
@@ -72,8 +82,7 @@ func (l *load) drain() (operations int, latencies []time.Duration) {
 
 // startLoad calls step repeatedly on one goroutine per client. The load owns the clients.
 func (t *target) startLoad(name string, step func(*load, *kgo.Client), clients ...*kgo.Client) *load {
-	l := &load{name: name}
-	l.ctx, l.fail = context.WithCancelCause(t.ctx)
+	l := t.newLoad(name)
 
 	var running sync.WaitGroup
 	for _, cl := range clients {

@@ -10,6 +10,7 @@ import (
 // chart is a line chart. Its labels must not contain XML markup.
 type chart struct {
 	title, xLabel string
+	note          string // explains the dashed lines
 	lines         []line
 	logY          bool // the y axis spans logDecades below its maximum
 }
@@ -17,6 +18,7 @@ type chart struct {
 type line struct {
 	system string
 	points []point
+	dashed bool
 }
 
 func (c chart) logarithmic() chart {
@@ -86,6 +88,9 @@ func (c chart) render(b *strings.Builder) {
 	}
 	label(0, -28, `font-weight="bold"`, c.title)
 	label(plotWidth/2, plotHeight+34, `text-anchor="middle"`, c.xLabel)
+	if c.note != "" {
+		label(plotWidth, plotHeight-5, `text-anchor="end" fill="#666"`, c.note)
+	}
 
 	for i := range divisions + 1 {
 		f := float64(i) / divisions
@@ -101,7 +106,11 @@ func (c chart) render(b *strings.Builder) {
 			legend = append(legend, l.system)
 		}
 
-		fmt.Fprintf(b, `<polyline fill="none" stroke=%q stroke-width="1.5" points="`, colors[l.system])
+		style := `stroke-width="1.5"`
+		if l.dashed {
+			style = `stroke-dasharray="4 3"`
+		}
+		fmt.Fprintf(b, `<polyline fill="none" stroke=%q %s points="`, colors[l.system], style)
 		for _, p := range l.points {
 			fmt.Fprintf(b, "%.1f,%.1f ", plotWidth*p.x/limit.x, plotHeight*(1-toFraction(p.y)))
 		}

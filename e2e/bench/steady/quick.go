@@ -21,9 +21,11 @@ var quickWorkloads = []string{"sequential", "rate", "end-to-end", "throughput"}
 // quickRun measures one Troupe cluster with a fixed warm-up. It is the content of bench.json.
 type quickRun struct {
 	environment
-	Partitions int32    `json:"partitions"`
-	Settings   []string `json:"settings,omitempty"`
-	Series     series   `json:"series"`
+	Partitions int32         `json:"partitions"`
+	BatchKiB   int32         `json:"batch_kib"`
+	Linger     time.Duration `json:"linger_ns,omitempty"`
+	Settings   []string      `json:"settings,omitempty"`
+	Series     series        `json:"series"`
 
 	windows int
 	rates   []int
@@ -43,10 +45,13 @@ func Command() *cobra.Command {
 		func(ctx context.Context) error { return q.run(ctx, o) })
 
 	o.addWindowFlag(c)
+	o.addVolumeFlag(c)
 	f := c.Flags()
 	f.IntVar(&q.windows, "windows", 3, "measured windows per workload, after one warm-up window")
 	f.Int32Var(&q.Partitions, "partitions", partitions, "partitions per topic; the sequential workload uses 1")
 	f.IntSliceVar(&q.rates, "rates", []int{2000, 8000, 20000}, "open-loop rates in records per second")
+	f.DurationVar(&q.Linger, "linger", 0, "linger of the producer in the rate workload")
+	f.Int32Var(&q.BatchKiB, "batch-kib", maxBatchBytes>>10, "maximum size of a batch in KiB")
 	f.StringSliceVar(&q.only, "only", quickWorkloads, "workloads to run")
 	f.StringArrayVar(&q.Settings, "set", nil, "setting to apply to every node, as name=value (repeatable)")
 	f.BoolVar(&q.profile, "profile", false, "write a CPU profile of node 1 for each workload to --out")
@@ -67,6 +72,7 @@ func (q *quickRun) run(ctx context.Context, o *options) error {
 
 	q.environment = o.describe()
 	return o.withTarget(ctx, 3, parseSettings(q.Settings), func(t *target) {
+		t.clientOptions = []kgo.Opt{kgo.ProducerBatchMaxBytes(q.BatchKiB << 10)}
 		q.measureDisk(t)
 		for _, name := range q.only {
 			q.runWorkload(t, name)
@@ -88,7 +94,7 @@ func (q *quickRun) runWorkload(t *target, name string) {
 	switch name {
 	case "rate":
 		for _, rate := range q.rates {
-			q.measureLoad(t, t.startOpenLoop(fmt.Sprint("rate-", rate), topic, rate, 0, newDefaultRecord))
+			q.measureLoad(t, t.startOpenLoop(fmt.Sprint("rate-", rate), topic, rate, q.Linger, newDefaultRecord))
 		}
 	case "end-to-end":
 		q.measureEndToEnd(t, topic)
@@ -101,11 +107,7 @@ func (q *quickRun) runWorkload(t *target, name string) {
 
 // measureEndToEnd measures the time from each record's scheduled send until a consumer receives it.
 func (q *quickRun) measureEndToEnd(t *target, topic string) {
-	producer := t.startOpenLoop("producer", topic, 1000, 0, func(due time.Time) *kgo.Record {
-		r := newRecord(recordBytes)
-		r.Key = encodeSendTime(due)
-		return r
-	})
+	producer := t.startOpenLoop("producer", topic, 1000, 0, newTimedRecord)
 	defer producer.stop()
 	q.measureLoad(t, t.startConsumers("end-to-end", t.newClient(kgo.ConsumeTopics(topic))))
 	t.check(context.Cause(producer.ctx), "produce")
@@ -162,7 +164,7 @@ func (t *target) saveProfile(name string, d time.Duration) error {
 
 // measureDisk measures synchronous appends to one file, as a baseline for the workloads.
 func (q *quickRun) measureDisk(t *target) {
-	f, err := os.CreateTemp(t.dir, "troupe-bench-disk-")
+	f, err := os.CreateTemp(diskDir(t.nodes()[0]), "troupe-bench-disk-")
 	t.check(err, "create a file")
 	defer os.Remove(f.Name())
 	defer f.Close()

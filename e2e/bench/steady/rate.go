@@ -18,7 +18,8 @@ const (
 func (r *runner) measureRate() {
 	const recordsPerSecond, maxWarmUpWindows = 2000, 60
 	l := r.startOpenLoop("rate", r.createTopic("rate", partitions), recordsPerSecond, 0, newDefaultRecord)
-	r.measureLoad(l, maxWarmUpWindows, int(r.RateDuration/r.Window))
+	w := r.measureLoad(l, maxWarmUpWindows, int(r.RateDuration/r.Window))
+	r.checkRate(l.name, w, recordsPerSecond)
 	r.recordRateVariation(r.measuredWindows(l.name), max(1, int(latencyInterval/r.Window)))
 }
 

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -204,6 +205,49 @@ func TestComparisonRepeatsOnlyFailedWorkloads(t *testing.T) {
 	}
 	if c, err := o.loadComparison(); err != nil || len(c.Runs) != 1 || len(c.Runs[0].Values) != 3 {
 		t.Errorf("loaded %+v, %v, want one run with three values", c, err)
+	}
+}
+
+// A killed process cannot save anything, so the file must be resumable during each workload.
+func TestComparisonSavesEachCompletedWorkload(t *testing.T) {
+	o := &compareOptions{
+		options: options{out: t.TempDir(), binary: "doc.go"}, rounds: 1,
+		systems: []string{kafkaFsync}, only: []string{"rate", "pause", "crash"},
+	}
+	var saved *comparison
+	err := o.runRounds(t.Context(), func(ctx context.Context, r *run) error {
+		return o.runWorkloads(ctx, r, func(w workload) (err error) {
+			r.Values[w.name+".p50"] = 1
+			saved, err = o.loadComparison()
+			return err
+		})
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	// The pause workload is skipped without volumes.
+	if len(saved.Runs) != 1 || !slices.Equal(saved.Runs[0].Completed, []string{"rate"}) || saved.Runs[0].Failure == "" {
+		t.Errorf("saved %+v during the last workload, want an incomplete run that has completed rate", saved.Runs)
+	}
+}
+
+func TestLatencyChartShowsLongestSyncOfProbe(t *testing.T) {
+	quiet := window{Seconds: 5, Operations: 1, ProbeMax: 2, latencies: []time.Duration{4 * time.Millisecond}}
+	paused, unprobed := quiet, quiet
+	paused.ProbeMax, unprobed.ProbeMax = 3000, 0
+	c := &comparison{Runs: []*run{
+		{System: troupe, Series: series{rateIntervals: {combine([]window{paused, quiet})}}},
+		{System: existing, Series: series{rateIntervals: {combine([]window{unprobed})}}},
+	}}
+
+	want := []line{
+		{system: troupe, points: []point{{10, 4}}},
+		{system: existing, points: []point{{5, 4}}},
+		{system: troupe, points: []point{{10, 3000}}, dashed: true},
+	}
+	if got := c.charts()[0].lines; !reflect.DeepEqual(got, want) {
+		t.Errorf("plotted %v, want %v", got, want)
 	}
 }
 

@@ -30,6 +30,10 @@ func memoryRow(load, title string) row {
 	}
 }
 
+func probeRow(load, title string) row {
+	return row{key: load + ".probe", title: "Longest sync of the disk probe, " + title + ", ms", scale: noRatio}
+}
+
 var rows = []row{
 	{"disk.append", "Disk limit, append, MiB/s", noRatio},
 	{"disk.overwrite", "Disk limit, overwrite, MiB/s", noRatio},
@@ -51,6 +55,9 @@ var rows = []row{
 	{"java.produced", "Java producer tool, MiB/s", withRatio},
 	{"java.p50", "Java producer tool, p50, ms", withRatio},
 	{"java.p99", "Java producer tool, p99, ms", withRatio},
+	{"java-defaults.produced", "Java producer tool, default settings, MiB/s", withRatio},
+	{"java-defaults.p50", "Java producer tool, default settings, p50, ms", withRatio},
+	{"java-defaults.p99", "Java producer tool, default settings, p99, ms", withRatio},
 	{"java.consumed", "Java consumer tool, MiB/s", withRatio},
 	{"low-rate.p50", "Low-rate topic during saturation, p50, ms", withRatio},
 	{"low-rate.p99", "Low-rate topic during saturation, p99, ms", withRatio},
@@ -58,10 +65,13 @@ var rows = []row{
 	{"low-rate.amplification", "Cold read of the low-rate topic, disk reads ÷ size", noRatio},
 	{"backlog.amplification", "Cold read of the backlog, disk reads ÷ size", noRatio},
 	{"backlog.cold", "Backlog of small batches, cold, MiB/s", withRatio},
+	{"backlog.cold-cpu", "Backlog of small batches, cold, broker CPU time, s/GiB", withRatio},
 	{"backlog.cached", "Backlog of small batches, cached, MiB/s", withRatio},
 	{"backlog.cpu", "Backlog of small batches, cached, broker CPU time, s/GiB", withRatio},
 	{"backlog-tls.cached", "Backlog of small batches, cached, TLS, MiB/s", withRatio},
 	{"backlog-tls.cpu", "Backlog of small batches, cached, TLS, broker CPU time, s/GiB", withRatio},
+	{"queue.steady", "Queue with a backlog, MiB/s", withRatio},
+	{"queue.cpu", "Queue with a backlog, broker CPU time, s/GiB", withRatio},
 	{"sequential.p50", "One record at a time, p50, ms", withRatio},
 	{"sequential.p99", "One record at a time, p99, ms", withRatio},
 	{"rate.p50", "2,000 records/s, p50, ms", withRatio},
@@ -69,6 +79,9 @@ var rows = []row{
 	{"rate.worst-p99", "2,000 records/s, worst p99 of the 10 s windows, ms", withRatio},
 	{"rate.p99-variation", "2,000 records/s, worst ÷ median p99 of the 10 s windows", noRatio},
 	{"rate.memory-variation", "2,000 records/s, peak ÷ median memory", noRatio},
+	{"pause.worst-p99", "One disk pauses for 3 s, worst p99 of a pause, ms", withRatio},
+	{"pause.max", "One disk pauses for 3 s, longest acknowledgement, ms", withRatio},
+	{"pause.max-delivery", "One disk pauses for 3 s, longest delivery, ms", withRatio},
 	{"crash.stall", "Longest producer stall after a node is killed, s", withRatio},
 	memoryRow("bulk", "saturating produce"),
 	memoryRow("partitions", "1,000 partitions"),
@@ -92,6 +105,16 @@ var rows = []row{
 	{"commit.p99", "Offset commit, p99, ms", withRatio},
 	{"group.join", "Rebalance after 100 members join, s", withRatio},
 	{"group.leave", "Rebalance after 1 of 100 members leaves, s", withRatio},
+	probeRow("rate", "2,000 records/s"),
+	probeRow("pause", "paused disks"),
+	probeRow("sequential", "one record at a time"),
+	probeRow("json", "compressed JSON"),
+	probeRow("low-rate", "low-rate topic during saturation"),
+	probeRow("java", "Java producer tool"),
+	probeRow("java-defaults", "Java producer tool with default settings"),
+	probeRow("txn-1", "1 transactional producer"),
+	probeRow("txn-20", "20 transactional producers"),
+	probeRow("commit", "offset commits"),
 }
 
 var systemTitles = map[string]string{
@@ -200,25 +223,51 @@ func (c *comparison) plotRuns(
 	return ch
 }
 
-func (c *comparison) charts() []chart {
-	plot := func(title, load string, value func(window) float64) chart {
-		return c.plotRuns(title, "seconds, including warm-up", func(r *run) []window { return r.Series[load] }, value)
+// plotLatency is like plotRuns, but adds a dashed line for each run's disk probe.
+func (c *comparison) plotLatency(
+	title, xLabel string, selectWindows func(*run) []window, value func(window) float64,
+) chart {
+	ch := c.plotRuns(title, xLabel, selectWindows, value).logarithmic()
+	for _, probe := range c.plotRuns(title, xLabel, selectWindows, window.probeMax).lines {
+		if slices.ContainsFunc(probe.points, func(p point) bool { return p.y > 0 }) {
+			probe.dashed = true
+			ch.lines = append(ch.lines, probe)
+			ch.note = "dashed: longest sync of the disk probe"
+		}
 	}
+	return ch
+}
+
+func (c *comparison) charts() []chart {
+	const withWarmUp, afterWarmUp = "seconds, including warm-up", "seconds after warm-up"
+	all := func(load string) func(*run) []window {
+		return func(r *run) []window { return r.Series[load] }
+	}
+	measured := func(load string) func(*run) []window {
+		return func(r *run) []window { return r.measuredWindows(load) }
+	}
+	plot := func(title, load string, value func(window) float64) chart {
+		return c.plotRuns(title, withWarmUp, all(load), value)
+	}
+	plotP99 := func(title, load string) chart {
+		return c.plotLatency(title+", p99, ms", withWarmUp, all(load), window.p99)
+	}
+
 	return []chart{
-		c.plotRuns("2,000 records/s, p99 of each 10 s window, ms", "seconds after warm-up",
-			func(r *run) []window { return r.Series[rateIntervals] }, window.p99),
-		c.plotRuns("2,000 records/s, resident memory, MiB", "seconds after warm-up",
-			func(r *run) []window { return r.measuredWindows("rate") }, window.residentMiB),
+		c.plotLatency("2,000 records/s, p99 of each 10 s window, ms", afterWarmUp, all(rateIntervals), window.p99),
+		c.plotLatency("One disk pauses at a time, longest acknowledgement, ms", afterWarmUp, measured("pause"),
+			window.maxLatency),
+		c.plotRuns("2,000 records/s, resident memory, MiB", afterWarmUp, measured("rate"), window.residentMiB),
 		plot("Saturating produce, MiB/s", "bulk", window.mibPerSecond),
 		plot("1,000 saturated partitions, MiB/s", "partitions", window.mibPerSecond),
-		plot("Compressed JSON, end-to-end p50, ms", "json", window.p50).logarithmic(),
-		plot("Low-rate topic during saturation, p50, ms", "low-rate", window.p50),
+		plotP99("Compressed JSON, end-to-end", "json"),
+		plotP99("Low-rate topic during saturation", "low-rate"),
 		plot("Resident memory during saturation, MiB", "bulk", window.residentMiB),
 		plot("Disk usage during saturation, MiB", "bulk", window.diskMiB),
 		plot("2,000 records/s, p50, ms", "rate", window.p50).logarithmic(),
-		plot("One record at a time, p50, ms", "sequential", window.p50).logarithmic(),
+		plotP99("One record at a time", "sequential"),
 		plot("Transactions per second, 20 producers", "txn-20", window.rate),
 		plot("2,000 records/s, JIT share of broker CPU time, %", "rate", window.jitPercent),
-		plot("Offset commit, p50, ms", "commit", window.p50).logarithmic(),
+		plotP99("Offset commit", "commit"),
 	}
 }

@@ -32,6 +32,8 @@ type options struct {
 	Producers    int           `json:"producers,omitempty"`
 	JSONRate     int           `json:"json_rate,omitempty"`
 	RateDuration time.Duration `json:"rate_duration_ns,omitempty"`
+	BacklogMiB   int           `json:"backlog_mib,omitempty"`
+	Kills        int           `json:"kills,omitempty"`
 	JITFactor    int           `json:"jit_factor,omitempty"`
 	Brokers      []string      `json:"brokers,omitempty"`
 	Volume       *volume.Model `json:"volume,omitempty"` // nil selects the local disk
@@ -91,6 +93,8 @@ type target struct {
 	*options
 	ctx     context.Context
 	cluster *cluster.Cluster // nil for an existing cluster
+	volumes []*volume.Volume // by node; empty on the local disk
+	probe   *load            // nil unless startDiskProbe was called
 	seeds   []string
 	admin   *kadm.Client
 	started time.Time
@@ -102,11 +106,12 @@ type target struct {
 // withTarget calls f with the cluster at o.Brokers, or else with a new local cluster.
 func (o *options) withTarget(ctx context.Context, nodes int, settings []cluster.Option, f func(*target)) error {
 	if len(o.Brokers) > 0 {
-		return o.withCluster(ctx, nil, f)
+		return o.withCluster(ctx, nil, nil, f)
 	}
 	return withHost(func(h *Host) error {
-		_, onVolumes := o.mountVolumes(h, nodes)
-		return o.withCluster(ctx, startCluster(h, nodes, append(slices.Clip(settings), onVolumes)...), f)
+		volumes, onVolumes := o.mountVolumes(h, nodes)
+		c := startCluster(h, nodes, append(slices.Clip(settings), onVolumes)...)
+		return o.withCluster(ctx, c, volumes, f)
 	})
 }
 
@@ -140,12 +145,16 @@ func startCluster(h *Host, nodes int, settings ...cluster.Option) (c *cluster.Cl
 }
 
 // withCluster calls f with the local cluster c, or with the cluster at o.Brokers if c is nil.
-func (o *options) withCluster(ctx context.Context, c *cluster.Cluster, f func(*target)) error {
+func (o *options) withCluster(
+	ctx context.Context, c *cluster.Cluster, volumes []*volume.Volume, f func(*target),
+) error {
 	return withHost(func(h *Host) error {
 		if c != nil {
 			syncDisks()
 		}
-		f(o.newTarget(ctx, h, c))
+		t := o.newTarget(ctx, h, c)
+		t.volumes = volumes
+		f(t)
 		return nil
 	})
 }
@@ -213,7 +222,7 @@ func (t *target) newClient(overrides ...kgo.Opt) *kgo.Client {
 		kgo.SeedBrokers(t.seeds...),
 		kgo.MetadataMinAge(100 * time.Millisecond),
 		kgo.ProducerBatchCompression(kgo.NoCompression()),
-		kgo.ProducerBatchMaxBytes(128 << 10),
+		kgo.ProducerBatchMaxBytes(maxBatchBytes),
 		kgo.ProducerLinger(0),
 		kgo.RecordPartitioner(kgo.RoundRobinPartitioner()),
 		kgo.MaxBufferedRecords(32 << 10),

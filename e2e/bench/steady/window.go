@@ -12,6 +12,8 @@ type window struct {
 	Operations int     `json:"operations"`
 	P50        float64 `json:"p50_ms,omitempty"`
 	P99        float64 `json:"p99_ms,omitempty"`
+	Max        float64 `json:"max_ms,omitempty"`
+	ProbeMax   float64 `json:"probe_max_ms,omitempty"` // longest sync of the disk probe
 	Usage      Usage   `json:"usage"`
 	DiskBytes  int64   `json:"disk_bytes,omitempty"` // of the largest node
 	// ClientCPU is the load generator's CPU time in seconds. Its work per record is constant, so it reveals changes
@@ -26,7 +28,7 @@ func (w window) mibPerSecond() float64 { return w.rate() * recordBytes / MiB }
 func (w window) sizeMiB() float64      { return mib(int64(w.Operations) * recordBytes) }
 func (w window) residentMiB() float64  { return mib(w.Usage.Resident) }
 func (w window) anonymousMiB() float64 { return mib(w.Usage.Anonymous) }
-func (w window) p99() float64          { return w.P99 }
+func (w window) probeMax() float64     { return w.ProbeMax }
 func (w window) diskMiB() float64      { return mib(w.DiskBytes) }
 
 // machineSpeed returns the MiB that the load generator produced per second of its own CPU time, or 0 if unknown.
@@ -37,12 +39,16 @@ func (w window) machineSpeed() float64 {
 	return w.mibPerSecond() * w.Seconds / w.ClientCPU
 }
 
-// p50 returns the latency to plot, in ms. For a stalled window, its duration is a lower bound.
-func (w window) p50() float64 {
+func (w window) p50() float64        { return w.latencyToPlot(w.P50) }
+func (w window) p99() float64        { return w.latencyToPlot(w.P99) }
+func (w window) maxLatency() float64 { return w.latencyToPlot(w.Max) }
+
+// latencyToPlot returns ms, or the duration of a stalled window, which is a lower bound.
+func (w window) latencyToPlot(ms float64) float64 {
 	if w.Operations == 0 {
 		return 1000 * w.Seconds
 	}
-	return w.P50
+	return ms
 }
 
 func mib(bytes int64) float64 { return float64(bytes) / MiB }
@@ -61,11 +67,12 @@ func combine(windows []window) (total window) {
 		total.Usage.Resident += w.Usage.Resident / n
 		total.Usage.Anonymous += w.Usage.Anonymous / n
 		total.DiskBytes += w.DiskBytes / n
+		total.ProbeMax = max(total.ProbeMax, w.ProbeMax)
 		total.latencies = append(total.latencies, w.latencies...)
 	}
 
 	l := summarizeLatencies(total.latencies)
-	total.P50, total.P99 = l.P50, l.P99
+	total.P50, total.P99, total.Max = l.P50, l.P99, l.Max
 	return total
 }
 
@@ -85,18 +92,21 @@ func (t *target) sample(s series, n int, loads ...*load) window {
 	for _, l := range loads {
 		l.drain()
 	}
+	t.drainProbe()
 
 	for range n {
 		t.pause(t.Window)
 		disk := t.diskBytes()
 		after := t.usage()
 		clientAfter := t.clientCPU()
+		probeMax := t.drainProbe()
 		end := time.Now()
 
 		for _, l := range loads {
 			t.check(context.Cause(l.ctx), l.name+" workload")
 			w := window{Seconds: end.Sub(start).Seconds(), Usage: after.Since(before), DiskBytes: disk}
 			w.ClientCPU = clientAfter - clientBefore
+			w.ProbeMax = probeMax
 			w.Operations, w.latencies = l.drain()
 			s[l.name] = append(s[l.name], combine([]window{w}))
 		}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/tls"
 	"fmt"
+	"math"
 	"slices"
 	"time"
 
@@ -26,26 +27,34 @@ type workload struct {
 	// killsNode gives Kafka a new cluster. In the shared cluster, a restarted broker would have a cold
 	// JVM in all later workloads and rounds.
 	killsNode bool
+
+	measuresLatency bool // runs the disk probe
+	needsVolumes    bool // skipped on the local disk
 }
 
 // workloads share Kafka's cluster, so that its JVMs warm up only once. The long rate workload is
 // first, because it also warms them up for the short workloads. The saturating workloads are last,
 // because their background work would affect the latencies of the others.
 var workloads = []workload{
-	{name: "rate", run: (*runner).measureRate, skippedOn: []string{kafkaFsync, troupeBadger}},
-	{name: "sequential", run: (*runner).measureSequential, skippedOn: []string{troupeBadger}},
-	{name: "json", run: (*runner).measureJSON, skippedOn: []string{troupeBadger}},
-	{name: "transactions", run: (*runner).measureTransactions, skippedOn: []string{troupeBadger}},
-	{name: "groups", run: (*runner).measureGroups, skippedOn: []string{troupeBadger}},
+	{name: "rate", run: (*runner).measureRate, skippedOn: []string{troupeBadger}, measuresLatency: true},
+	{name: "sequential", run: (*runner).measureSequential, skippedOn: []string{troupeBadger}, measuresLatency: true},
+	{name: "json", run: (*runner).measureJSON, skippedOn: []string{troupeBadger}, measuresLatency: true},
 	{
-		name: "crash", run: (*runner).measureCrash, skippedOn: []string{kafkaFsync, troupeBadger, existing},
-		killsNode: true,
+		name: "transactions", run: (*runner).measureTransactions, skippedOn: []string{troupeBadger},
+		measuresLatency: true,
 	},
+	{name: "groups", run: (*runner).measureGroups, skippedOn: []string{troupeBadger}, measuresLatency: true},
+	{
+		name: "pause", run: (*runner).measurePauses, skippedOn: []string{troupeBadger},
+		measuresLatency: true, needsVolumes: true,
+	},
+	{name: "crash", run: (*runner).measureCrash, skippedOn: []string{troupeBadger, existing}, killsNode: true},
+	{name: "queue", run: (*runner).measureQueue, skippedOn: []string{troupeBadger}},
 	{name: "backlog", run: (*runner).measureBacklog},
 	{name: "disk", run: (*runner).measureDiskLimits, skippedOn: []string{existing}},
-	{name: "saturation", run: (*runner).measureSaturation},
+	{name: "saturation", run: (*runner).measureSaturation, measuresLatency: true},
 	{name: "tls", run: (*runner).measureTLS, skippedOn: []string{existing}},
-	{name: "java", run: (*runner).measureJavaTools},
+	{name: "java", run: (*runner).measureJavaTools, measuresLatency: true},
 	{name: "partitions", run: (*runner).measurePartitions},
 }
 
@@ -60,6 +69,14 @@ func (r *run) warn(format string, args ...any) {
 func (r *runner) checkSteady(l *load) {
 	if !isSteady(r.Series[l.name]) {
 		r.warn("%s was not steady", l.name)
+	}
+}
+
+// checkRate adds a warning if a load missed its fixed rate. Its latency then depends on the
+// duration of the measurement, because records accumulate.
+func (r *runner) checkRate(name string, w window, want int) {
+	if math.Abs(w.rate()-float64(want)) > tolerance*float64(want) {
+		r.warn("%s completed %.0f records/s instead of %d", name, w.rate(), want)
 	}
 }
 
@@ -86,6 +103,7 @@ func (r *runner) recordLoad(l *load, w window) {
 	if len(w.latencies) > 0 {
 		r.Values[l.name+".p50"] = w.P50
 		r.Values[l.name+".p99"] = w.P99
+		r.recordProbe(l.name, w.ProbeMax)
 	}
 }
 
@@ -107,17 +125,20 @@ func (r *runner) recordThroughput(name string, w window) {
 	}
 }
 
-// createBacklog returns a new topic that contains batches of at most four records.
-func (t *target) createBacklog(sizeMiB int) string {
-	topic := t.createTopic("backlog", partitions)
-	cl := t.newClient(kgo.DefaultProduceTopic(topic), kgo.ProducerBatchMaxBytes(5*recordBytes))
+// createBacklog returns a new topic with BacklogMiB of records, in batches of at most batchBytes.
+func (r *runner) createBacklog(name string, batchBytes int32) string {
+	topic := r.createTopic(name, partitions)
+	cl := r.newClient(kgo.DefaultProduceTopic(topic), kgo.ProducerBatchMaxBytes(batchBytes))
 	defer cl.Close()
-	t.produceAll(cl, sizeMiB*MiB/recordBytes, func(int) *kgo.Record { return newRecord(recordBytes) })
+
+	r.prepareData(func() {
+		r.produceAll(cl, r.BacklogMiB*MiB/recordBytes, func(int) *kgo.Record { return newRecord(recordBytes) })
+	})
 	return topic
 }
 
 func (r *runner) measureBacklog() {
-	topic := r.createBacklog(2 * int(r.RetentionMiB))
+	topic := r.createBacklog("backlog", 5*recordBytes) // four records and their overhead
 	r.measureCachedReads("backlog", topic)
 	if r.cluster == nil {
 		return
@@ -289,6 +310,7 @@ func (r *runner) measureColdReads(name, topic string) {
 	}
 	r.Values[name+".cold"] = w.mibPerSecond()
 	r.Values[name+".amplification"] = amplification
+	r.recordRatio(name+".cold-cpu", w.Usage.CPU, w.sizeMiB()/1024)
 }
 
 // readRepeatedly reads a topic until the reads total at least d. It calls prepare, which is not
