@@ -40,11 +40,14 @@ const (
 	// grows in steps of segmentGrowthBytes, so that few writes wait for the allocation of blocks.
 	segmentBytes       = 4 << 20
 	segmentGrowthBytes = 1 << 20
-	// A buffer is due at replicaFlushBytes per changed replica, which is one I/O of a network volume.
-	// The result is between minFlushBytes and maxFlushBytes.
+	// A buffer is due at replicaFlushBytes of entry data per changed replica, which is one I/O of a
+	// network volume. Its size is then between minFlushBytes and maxFlushBytes.
 	replicaFlushBytes = 256 << 10
 	minFlushBytes     = 3 << 20
 	maxFlushBytes     = 32 << 20
+	// maxOverheadFactor limits the growth of a buffer for the framing and padding of its records.
+	// Beyond it, the WAL files would mostly hold zeros.
+	maxOverheadFactor = 4
 	// maxFlushJitter is the largest fraction by which a buffer is due early. Nodes with the same
 	// replicas would otherwise flush and start value log files together, and slow down a majority.
 	maxFlushJitter = 1.0 / 8
@@ -100,7 +103,10 @@ func (s *Store) bufferLimit() int64 { return min(s.bufferBytes, s.base.Replayabl
 
 // preferredFlushBytes returns the size at which the active buffer is due if bufferLimit allows it.
 func (s *Store) preferredFlushBytes() int64 {
-	return min(replicaFlushBytes*int64(len(s.active.changed)), maxFlushBytes)
+	// At a low rate, most of a WAL record is padding, which does not enlarge the packs.
+	b := s.active
+	overheadFactor := min(float64(b.bytes)/float64(max(b.entryBytes, 1)), maxOverheadFactor)
+	return min(int64(overheadFactor*replicaFlushBytes)*int64(len(b.changed)), maxFlushBytes)
 }
 
 // requestBallast requests ballast for the size that the active buffer would have reached without
@@ -118,7 +124,7 @@ func (s *Store) requestBallast() {
 // isDue reports whether the active buffer is large enough for a flush.
 func (s *Store) isDue() bool {
 	limit := max(min(s.preferredFlushBytes(), s.bufferLimit()), minFlushBytes)
-	return s.active.stagedBytes >= maxStagedBytes || s.active.bytes > s.withJitter(limit)
+	return s.active.stagedBytes >= maxStagedBytes || s.active.bytes >= s.withJitter(limit)
 }
 
 // withJitter lowers a flush threshold for the active buffer.

@@ -106,3 +106,35 @@ func TestBufferFormsLargePacksWithinItsLimit(t *testing.T) {
 		}
 	}
 }
+
+// Packs below half of replicaFlushBytes would later be read and written again by a merge.
+func TestPaddingDoesNotShrinkPacks(t *testing.T) {
+	const logs = 16
+	for _, test := range []struct {
+		entryBytes                   int
+		minDataBytes, maxBufferBytes int64
+	}{
+		{entryBytes: 1 << 10, minDataBytes: logs * replicaFlushBytes * 3 / 4, maxBufferBytes: 17 << 20},
+		{entryBytes: 1, maxBufferBytes: 17 << 20},
+	} {
+		s, _ := newTestStore(t)
+		s.bufferBytes = maxFlushBytes
+		s.disk.log = func(*segmentWriter, uint64, []byte) error { return nil }
+		states := make([]storage.State, logs)
+		for i := range states {
+			states[i] = storage.State{RaftGroup: 9, Replica: storage.ReplicaID(replicas + 1 + i)}
+		}
+		appendToAll(t, s, states, 1) // creation bypasses the WAL
+
+		b := s.active
+		for i := 0; s.active == b; i++ {
+			if err := s.write(nextWrite(&states[i%logs], test.entryBytes)); err != nil {
+				t.Fatal(err)
+			}
+		}
+
+		if b.entryBytes < test.minDataBytes || b.bytes > test.maxBufferBytes {
+			t.Errorf("%+v: flushed %d bytes of data in a buffer of %d", test, b.entryBytes, b.bytes)
+		}
+	}
+}
