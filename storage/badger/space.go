@@ -37,7 +37,7 @@ type spaceState struct {
 	guard              *spaceguard.Guard
 	memTable, valueLog files.Preallocator
 	txnValueBytes      int64 // passed to setValue in the current transaction
-	txnValueLogBytes   int64 // the part of txnValueBytes that Badger stores in the value log
+	txnValueLogBytes   int64 // of the current transaction's value log entries
 	activeFileBytes    int64 // of the values in the active value log file; see sealFullValueLog
 }
 
@@ -75,7 +75,7 @@ func (s *Store) SpaceGuard() *spaceguard.Guard { return s.space.guard }
 func (s *Store) setValue(txn *badger.Txn, key, value []byte) error {
 	s.space.txnValueBytes += int64(len(value))
 	if len(value) >= valueThreshold {
-		s.space.txnValueLogBytes += int64(len(value))
+		s.space.txnValueLogBytes += int64(files.ValueLogEntryBytes(key, value))
 	}
 	return txn.Set(key, value)
 }

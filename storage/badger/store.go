@@ -418,6 +418,7 @@ func (s *Store) commitAtVersion(next uint64, f func(*badger.Txn) error, publish 
 	s.sealFullValueLog()
 	// A transaction is atomic, so it is not split even if it exceeds iosched.MaxBytes.
 	err := s.io.Do(s.txnClass, int(s.space.txnValueBytes), func() error {
+		files.PrefaultCommit(txn, s.space.txnValueLogBytes)
 		if err := txn.CommitAt(next, nil); err != nil {
 			return err
 		}

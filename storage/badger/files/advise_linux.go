@@ -42,6 +42,15 @@ func populatePages(mapped []byte) (unreadable bool) {
 	return errors.Is(err, unix.EFAULT) || errors.Is(err, unix.EHWPOISON)
 }
 
+// makeWritable faults in a mapping of f for writing. Errors are ignored, because a write does not
+// depend on it. Before Linux 5.14, it only waits for the file system.
+func makeWritable(f *os.File, mapped []byte) {
+	// A write fault waits for the journal to update the file's modification time. Wait here first,
+	// because madvise holds a lock that the process needs to grow its heap.
+	_ = unix.Futimes(int(f.Fd()), nil)
+	_ = unix.Madvise(mapped, unix.MADV_POPULATE_WRITE)
+}
+
 type mapping struct{ from, to uintptr }
 
 // mapsOf returns where a file is mapped. Lines read "from-to perms offset device inode path".

@@ -19,6 +19,8 @@ func releasePages([]byte) {}
 
 func populatePages([]byte) bool { return false }
 
+func makeWritable(*os.File, []byte) {}
+
 // EvictRange is a no-op on this platform.
 func EvictRange(*os.File, int64, int64) {}
 

@@ -21,12 +21,23 @@ const (
 	metaBytes     = 2
 	expiryBytes   = 1
 	checksumBytes = 4
+	versionBytes  = 8 // appended to a key
 )
+
+// ValueLogEntryBytes returns the size of the value log entry for a key without its version.
+func ValueLogEntryBytes(key, value []byte) int {
+	return overheadBytes(len(key)+versionBytes) + uvarintBytes(len(value)) + len(value)
+}
+
+// overheadBytes returns the size of an entry without its value and the length of that value.
+func overheadBytes(keyLen int) int {
+	return metaBytes + uvarintBytes(keyLen) + expiryBytes + keyLen + checksumBytes
+}
 
 // ValueAt computes the location of an entry's value from the lengths of the entry and its versioned
 // key. ok is false if they do not match Badger 4's layout.
 func ValueAt(file, offset, length uint32, keyLen int) (v ValueLocation, ok bool) {
-	overhead := metaBytes + uvarintBytes(keyLen) + expiryBytes + keyLen + checksumBytes
+	overhead := overheadBytes(keyLen)
 
 	// The size of the varint that holds the value length depends on that length, so try each size.
 	for lengthBytes := 1; lengthBytes <= binary.MaxVarintLen32; lengthBytes++ {

@@ -33,11 +33,14 @@ type layout struct {
 	filesMap                  opaqueField
 	maxFid, numEntriesWritten field[uint32]
 	filesLock                 field[sync.RWMutex]
+	writableLogOffset         field[atomic.Uint32]
 	// logFile
 	lock     field[sync.RWMutex]
 	mmapFile field[*z.MmapFile]
+	writeAt  field[uint32]
 	// Txn
-	db field[*badger.DB]
+	db          field[*badger.DB]
+	size, count field[int64]
 	// Item
 	meta field[byte]
 	vptr field[[]byte]
@@ -56,6 +59,8 @@ func resolveLayout(db, txn, item reflect.Type) (layout, error) {
 		l.mt.resolve(db, "mt", "*badger.memTable"),
 		l.vlog.resolve(db, "vlog", "badger.valueLog"),
 		l.db.resolve(txn, "db"),
+		l.size.resolve(txn, "size"),
+		l.count.resolve(txn, "count"),
 		l.meta.resolve(item, "meta"),
 		l.vptr.resolve(item, "vptr"),
 		l.txn.resolve(item, "txn"),
@@ -73,6 +78,7 @@ func resolveLayout(db, txn, item reflect.Type) (layout, error) {
 		l.filesMap.resolve(l.vlog.typ, "filesMap", "map[uint32]*badger.logFile"),
 		l.numEntriesWritten.resolve(l.vlog.typ, "numEntriesWritten"),
 		l.filesLock.resolve(l.vlog.typ, "filesLock"),
+		l.writableLogOffset.resolve(l.vlog.typ, "writableLogOffset"),
 	)
 	if err != nil {
 		return l, err
@@ -83,6 +89,7 @@ func resolveLayout(db, txn, item reflect.Type) (layout, error) {
 		l.l0stall.resolve(levelHandler, "l0stall"),
 		l.lock.resolve(logFile, "lock"),
 		l.mmapFile.resolve(logFile, "MmapFile"),
+		l.writeAt.resolve(logFile, "writeAt"),
 	)
 	return l, err
 }
