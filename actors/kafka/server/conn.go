@@ -74,6 +74,7 @@ type conn struct {
 	unsentBytes   atomic.Int64  // memory of finished responses; see chargeResponse
 	polling       atomic.Bool   // the only waiting request is an unresolved long poll
 	readerWakeup  chan struct{} // signaled after a response is sent
+	writerWakeup  chan struct{} // signaled after a request is resolved or the queue is closed
 	tooSlow       atomic.Bool   // closed as a slow sender to free memory
 	resetOnClose  atomic.Bool   // see setResetOnClose
 	unavailable   atomic.Bool   // the node caused the close; see ErrUnavailable
@@ -124,6 +125,7 @@ func (s *Server) newConn(listener string, nc net.Conn) *conn {
 		},
 		queue:              make(chan *Pending, s.options.MaxPending),
 		readerWakeup:       make(chan struct{}, 1),
+		writerWakeup:       make(chan struct{}, 1),
 		corkedConn:         corked,
 		handshakeConn:      metered,
 		scheduledHandshake: scheduled,
@@ -179,9 +181,14 @@ func (c *conn) release(p *Pending) {
 }
 
 // wakeReader signals the reader to recheck its flow control limits.
-func (c *conn) wakeReader() {
+func (c *conn) wakeReader() { wake(c.readerWakeup) }
+
+// wakeWriter signals the writer to recheck the queue.
+func (c *conn) wakeWriter() { wake(c.writerWakeup) }
+
+func wake(wakeup chan<- struct{}) {
 	select {
-	case c.readerWakeup <- struct{}{}:
-	default:
+	case wakeup <- struct{}{}:
+	default: // a wakeup is already pending
 	}
 }

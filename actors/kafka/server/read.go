@@ -39,6 +39,7 @@ func (c *conn) readLoop() {
 }
 
 func (c *conn) readRequests() error {
+	defer c.wakeWriter()
 	defer close(c.queue)
 	if err := c.beginAuthentication(); err != nil {
 		return err
@@ -344,6 +345,8 @@ func (c *conn) dispatch(h protocol.Header, rest []byte, grant *requestGrant, siz
 	c.queue <- p // cannot block after awaitTurn
 	if body != nil {
 		c.server.handle(c.newRequest(h, body), p)
+	} else {
+		c.wakeWriter() // p was resolved before it was queued
 	}
 	return nil
 }

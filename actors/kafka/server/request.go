@@ -228,6 +228,9 @@ func (p *Pending) resolve(response kmsg.Response, rejectErr error) {
 		p.resolved = latency.Now()
 	}
 	close(p.ready)
+	if p.conn != nil {
+		p.conn.wakeWriter()
+	}
 }
 
 // Ready returns a channel that is closed when p is resolved.

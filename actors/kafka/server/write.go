@@ -194,20 +194,23 @@ func (w *writer) encode(p *Pending) error {
 // next dequeues the next request, flushing before it blocks. It returns nil at the end of the
 // queue.
 func (w *writer) next() (*Pending, error) {
-	select {
-	case p := <-w.c.queue:
-		return p, nil
-	default:
-	}
+	for {
+		select {
+		case p := <-w.c.queue:
+			return p, nil
+		default:
+		}
 
-	if err := w.flush(); err != nil {
-		return nil, err
-	}
-	select {
-	case p := <-w.c.queue:
-		return p, nil
-	case <-w.c.closed:
-		return nil, net.ErrClosed
+		if err := w.flush(); err != nil {
+			return nil, err
+		}
+
+		// A receive from the queue would wake the writer for each request, only to wait again.
+		select {
+		case <-w.c.writerWakeup:
+		case <-w.c.closed:
+			return nil, net.ErrClosed
+		}
 	}
 }
 
