@@ -8,6 +8,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strconv"
+	"strings"
 	"testing"
 
 	"github.com/troupe-mq/troupe/e2e/sim/mutants"
@@ -28,15 +29,20 @@ func TestMutantsAreDetected(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	binary, err := mutants.Build(root, t.TempDir())
+	binaries, err := mutants.Build(root, t.TempDir())
 	if err != nil {
 		t.Fatal(err)
 	}
+	binary := binaries.Worker
 	runs := make([]failingRun, len(mutants.Trials))
 	t.Run("with", func(t *testing.T) {
 		for i, mutant := range mutants.Trials {
 			t.Run(mutant.Name, func(t *testing.T) {
 				t.Parallel()
+				if mutant.Test != "" {
+					expectTestDetects(t, binaries.Tests, mutant)
+					return
+				}
 				runs[i] = findFailingRun(t, binary, mutant)
 			})
 		}
@@ -56,6 +62,18 @@ func TestMutantsAreDetected(t *testing.T) {
 			})
 		}
 	})
+}
+
+// expectTestDetects checks that the mutant's test fails with it, and passes without it.
+func expectTestDetects(t *testing.T, binary string, mutant mutants.Mutant) {
+	t.Helper()
+	for enabled, verdict := range map[string]string{mutant.Name: "FAIL", "": "PASS"} {
+		c := exec.Command(binary, "-test.v", "-test.run", "^"+mutant.Test+"$")
+		c.Env = append(os.Environ(), mutants.EnvVar+"="+enabled)
+		if out, err := c.CombinedOutput(); !strings.Contains(string(out), "--- "+verdict+": "+mutant.Test) {
+			t.Errorf("with mutant %q: got %v, want %s:\n%s", enabled, err, verdict, out)
+		}
+	}
 }
 
 // findFailingRun tries the mutant's recorded seed, then searches from seed 0.

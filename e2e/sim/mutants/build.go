@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 )
 
 // EnvVar is the environment variable that names the mutant to enable.
@@ -62,12 +63,18 @@ func main() {
 }
 `
 
-// Build compiles a simulator worker that contains all mutants and returns its path. root is the
-// absolute path of the repository. The binary and intermediate files are written to dir.
-func Build(root, dir string) (binary string, err error) {
+// Binaries are the paths of programs that contain all mutants.
+type Binaries struct {
+	Worker string // runs scenarios
+	Tests  string // runs the tests of package sim
+}
+
+// Build compiles the binaries. root is the absolute path of the repository. The binaries and
+// intermediate files are written to dir.
+func Build(root, dir string) (b Binaries, err error) {
 	sources, err := overlaySources(root, All)
 	if err != nil {
-		return "", err
+		return b, err
 	}
 
 	replacements := make(map[string]string)
@@ -75,26 +82,32 @@ func Build(root, dir string) (binary string, err error) {
 		path := filepath.Join(dir, fmt.Sprintf("%d.go", len(replacements)))
 		replacements[filepath.Join(root, name)] = path
 		if err := os.WriteFile(path, []byte(src), 0o600); err != nil {
-			return "", err
+			return b, err
 		}
 	}
 
 	overlay, err := json.Marshal(map[string]any{"Replace": replacements})
 	if err != nil {
-		return "", err
+		return b, err
 	}
 	overlayPath := filepath.Join(dir, "overlay.json")
 	if err := os.WriteFile(overlayPath, overlay, 0o600); err != nil {
-		return "", err
+		return b, err
 	}
 
-	binary = filepath.Join(dir, "worker")
-	cmd := exec.Command("go", "build", "-overlay", overlayPath, "-ldflags", "-s -w", "-o", binary, "./"+workerDir)
-	cmd.Dir = root
-	if out, err := cmd.CombinedOutput(); err != nil {
-		return "", fmt.Errorf("build worker with mutants: %w\n%s", err, out)
+	b = Binaries{Worker: filepath.Join(dir, "worker"), Tests: filepath.Join(dir, "tests")}
+	flags := []string{"-overlay", overlayPath, "-ldflags", "-s -w", "-o"}
+	for _, args := range [][]string{
+		slices.Concat([]string{"build"}, flags, []string{b.Worker, "./" + workerDir}),
+		slices.Concat([]string{"test", "-c", "-vet=off"}, flags, []string{b.Tests, "./e2e/sim"}),
+	} {
+		cmd := exec.Command("go", args...)
+		cmd.Dir = root
+		if out, err := cmd.CombinedOutput(); err != nil {
+			return b, fmt.Errorf("build with mutants: %w\n%s", err, out)
+		}
 	}
-	return binary, nil
+	return b, nil
 }
 
 // Validate checks that every patch applies to the repository at root and produces valid Go syntax.

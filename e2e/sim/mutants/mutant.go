@@ -18,6 +18,8 @@ type Mutant struct {
 	MaxSeeds int
 	// KnownSeed is the last seed known to detect the mutant. It is tried first.
 	KnownSeed int
+	// Test, if set, is the test of package sim that must detect the mutant instead of a scenario.
+	Test string
 	// Patches are applied in order, after the patches of the preceding mutants in All.
 	Patches []Patch
 }

@@ -55,4 +55,28 @@ var unwrittenMutants = []Mutant{
 				if n := len(r.inflight); n > 0 {`,
 		}},
 	},
+	{
+		Name:        "unwritten-entries-unbounded",
+		Description: "a leader exposes writes beyond its share of memory",
+		Test:        "TestPausedLeaderDiskHoldsProducersAtTheMemoryLimit",
+		Patches: []Patch{{
+			File: "actors/replica/unwritten.go",
+			Old:  `if s.loan.resize(wanted) < wanted {`,
+			New:  `if s.loan.resize(wanted) < wanted && !mutant.Enabled("unwritten-entries-unbounded") {`,
+		}},
+	},
+	{
+		Name:        "lagging-leader-caught-up",
+		Description: "a leader whose disk lags counts as a current copy",
+		Test:        "TestPausedLeaderDiskIsInSyncButNotCaughtUp",
+		Patches: []Patch{{
+			File: "raft/insync.go",
+			Old:  `isActive := id == r.id || r.isRecentlyActive(id)`,
+			New: `
+				if id == r.id && mutant.Enabled("lagging-leader-caught-up") {
+					return true
+				}
+				isActive := id == r.id || r.isRecentlyActive(id)`,
+		}},
+	},
 }
