@@ -26,7 +26,7 @@ func TestFaults(t *testing.T) {
 	r.Episode(t.Context(), plan.Mixed(1, 5, 3))
 }
 
-// All nodes lose power at a random moment, twice.
+// All nodes lose power at a random moment, and again while one disk is stalled.
 func TestPowerLoss(t *testing.T) {
 	hosts.Require(t)
 	plan := Plan{Seed: longtest.Seed(t), Nodes: 3}

@@ -2,7 +2,10 @@
 
 package chaos
 
-import "fmt"
+import (
+	"fmt"
+	"syscall"
+)
 
 // applyFault starts, toggles or ends a fault. Overlapping faults are reference counted, so a node
 // restarts only after the last fault that stopped it.
@@ -36,12 +39,27 @@ func (r *Run) applyKill(f *Fault, phase faultPhase) {
 			continue
 		}
 
-		r.thaw(n) // a process that waits for its disk cannot be killed
 		r.downCount[n]++
 		if r.downCount[n] == 1 {
-			r.node(n).Kill()
+			r.kill(n)
 		}
 	}
+}
+
+// kill ends a running node. If its disk is stalled, the writes that are still queued are lost.
+func (r *Run) kill(n int) {
+	r.t.Helper()
+	node := r.node(n)
+	if r.lab == nil || !r.lab.Host(n).Disk.IsFrozen() {
+		node.Kill()
+		return
+	}
+
+	// A process that waits for its disk exits only after the thaw.
+	node.ExpectCrash()
+	r.must(fmt.Sprintf("kill node %d", n), syscall.Kill(node.Pid(), syscall.SIGKILL))
+	r.thaw(n)
+	node.Crash()
 }
 
 // releaseNode decrements a node's down count and starts it at zero.
@@ -79,7 +97,8 @@ func (r *Run) applyDiskStall(f *Fault, phase faultPhase) {
 		switch {
 		case !f.active:
 			r.thaw(n)
-		case r.downCount[n] == 0:
+		case r.downCount[n] == 0 && !r.lab.Host(n).Disk.IsFrozen():
+			r.writeControlFiles(n) // for a power loss during the stall
 			r.must(fmt.Sprintf("freeze the disk of node %d", n), r.lab.Host(n).Disk.Freeze())
 		}
 	}

@@ -94,14 +94,20 @@ func (p Plan) Persistent(number int, limit time.Duration) (rounds []Round) {
 	return rounds
 }
 
-// PowerLosses returns n rounds that each cut the power of all nodes at a random time.
+// PowerLosses returns n rounds that each cut the power of all nodes at a random time. In every
+// second round, one disk has been stalled since the start.
 func (p Plan) PowerLosses(number, n int) (rounds []Round) {
 	r := p.random(number)
-	for range n {
+	for i := range n {
 		f := p.randomFault(r, "power", randomDuration(r, 0, 3*time.Second))
 		f.Nodes = allNodes(r, p.Nodes)
 		f.Duration = randomDuration(r, 0, time.Second)
-		rounds = append(rounds, Round{f})
+
+		round := Round{f}
+		if i%2 == 1 {
+			round = append(round, Fault{Kind: "stuck-disk", Nodes: oneNode(r, p.Nodes), Duration: f.At + f.Duration})
+		}
+		rounds = append(rounds, round)
 	}
 	return rounds
 }

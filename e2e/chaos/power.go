@@ -41,12 +41,11 @@ func (r *Run) applyPowerLoss(f *Fault, phase faultPhase) {
 	}
 
 	for _, n := range f.Nodes {
-		r.thaw(n)
 		if r.downCount[n] == 0 {
 			r.node(n).ExpectCrash() // the disk failure may terminate it before SIGKILL
 		}
-		if r.powerOffCount[n] == 0 {
-			r.must(fmt.Sprintf("write control files on node %d", n), writeControlFiles(r.lab.Host(n).Disk.Dir))
+		if r.powerOffCount[n] == 0 && !r.lab.Host(n).Disk.IsFrozen() {
+			r.writeControlFiles(n)
 		}
 	}
 
@@ -57,6 +56,7 @@ func (r *Run) applyPowerLoss(f *Fault, phase faultPhase) {
 		if r.powerOffCount[n] == 1 {
 			r.must(fmt.Sprintf("cut the power of node %d", n), r.lab.Host(n).Disk.CutPower())
 		}
+		r.thaw(n) // only after the cut, so that the stalled writes are lost
 	}
 
 	for _, n := range f.Nodes {
@@ -97,6 +97,11 @@ func (r *Run) restorePower(f *Fault) {
 }
 
 var controlContent = bytes.Repeat([]byte("0123456789abcdef"), 1<<14)
+
+func (r *Run) writeControlFiles(n int) {
+	r.t.Helper()
+	r.must(fmt.Sprintf("write control files on node %d", n), writeControlFiles(r.lab.Host(n).Disk.Dir))
+}
 
 // writeControlFiles writes one synced and one unsynced file.
 func writeControlFiles(dir string) error {

@@ -143,6 +143,9 @@ func (d *Disk) Freeze() error {
 	return d.ioctl(ioctlFreeze, func(fd int) error { return unix.IoctlSetInt(fd, ioctlFreeze, 0) })
 }
 
+// IsFrozen reports whether Freeze is in effect.
+func (d *Disk) IsFrozen() bool { return d.frozen }
+
 // Thaw unblocks writes after Freeze.
 func (d *Disk) Thaw() error {
 	if !d.frozen {
