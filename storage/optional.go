@@ -44,9 +44,6 @@ type ReadOptions struct {
 	// PeekBytes, if positive, allows the store to return only that many leading bytes of each entry's
 	// data, without verifying them. The caller must treat such data as a hint.
 	PeekBytes int
-	// ReadAhead announces another read of the same size, which starts after the result and ends by
-	// the same index. The store may load its entries into the page cache in the background.
-	ReadAhead bool
 }
 
 // OptionReader is a Store that supports ReadOptions.

@@ -34,9 +34,7 @@ type logReader struct {
 	class  iosched.Class // of cache misses
 	window readWindow
 
-	peekBytes int       // see storage.ReadOptions
-	readAhead bool      // also locates the packs of the next read
-	located   []packRef // by the latest search
+	peekBytes int // see storage.ReadOptions
 
 	entries  []*raftpb.Entry
 	maxBytes int64
@@ -97,16 +95,11 @@ func missingEntryError(r storage.ReplicaID, index uint64) error {
 
 // readSpan reads a prefix of want, which is part of a live span.
 func (r *logReader) readSpan(live span, want indexRange) error {
-	searchBytes := uint64(r.budget)
-	if r.readAhead {
-		searchBytes += uint64(r.maxBytes)
-	}
-	var err error
-	if r.located, err = r.locatePacks(span{indexRange: want, epoch: live.epoch}, searchBytes); err != nil {
+	refs, err := r.locatePacks(span{indexRange: want, epoch: live.epoch}, uint64(r.budget))
+	if err != nil {
 		return err
 	}
 
-	refs := packsWithin(r.located, want, uint64(r.budget))
 	before := len(r.entries)
 	err = r.readPacks(refs, want)
 	d := storage.DamageOf(err)
@@ -117,19 +110,6 @@ func (r *logReader) readSpan(live span, want indexRange) error {
 	want.from += uint64(len(r.entries) - before)
 	failed := refs[slices.IndexFunc(refs, func(p packRef) bool { return p.to > want.from })]
 	return r.readFromOtherPacks(failed, d.Within(live.from, live.to-1), want)
-}
-
-// packsWithin returns the result of locatePacks for maxBytes, given its result for at least as many.
-func packsWithin(refs []packRef, want indexRange, maxBytes uint64) []packRef {
-	var bytes uint64
-	for i, p := range refs {
-		bytes += p.dataBytes(want)
-		if bytes >= maxBytes {
-			return refs[:i+1]
-		}
-		want.from = p.to
-	}
-	return refs
 }
 
 // readPacks reads a prefix of want from the packs that cover it.
@@ -303,7 +283,10 @@ func (r *logReader) buffer(n int, entries indexRange) (b []byte, shared bool) {
 // readAt fills b from an offset within a pack. The caller must verify the data.
 func (r *logReader) readAt(p packRef, b []byte, offset int) error {
 	r.admit(p, offset, len(b))
-	if err := r.readFile(p, b, offset); err == nil || p.isExtent() || errors.Is(err, syscall.EIO) {
+	if p.isExtent() {
+		return packReadError(r.extents.ReadAt(p.extent, b, offset))
+	}
+	if err := r.values.ReadAt(p.value, b, offset); err == nil || errors.Is(err, syscall.EIO) {
 		return packReadError(err)
 	}
 
@@ -314,14 +297,6 @@ func (r *logReader) readAt(p packRef, b []byte, offset int) error {
 		return packReadError(errPackLength)
 	}
 	return notFoundAsCorrupt(err)
-}
-
-// readFile is like readAt, but uses neither the scheduler nor Badger.
-func (r *logReader) readFile(p packRef, b []byte, offset int) error {
-	if p.isExtent() {
-		return r.extents.ReadAt(p.extent, b, offset)
-	}
-	return r.values.ReadAt(p.value, b, offset)
 }
 
 // packReadError wraps err with storage.ErrCorrupt unless it is nil or transient.

@@ -9,9 +9,6 @@ type readWindow struct {
 	grants []iosched.Grant // for a prefix of packs; zero for a cached pack
 }
 
-// isLoading reports whether the current pack has a grant.
-func (w *readWindow) isLoading() bool { return len(w.grants) > 0 && w.grants[0] != iosched.Grant{} }
-
 // advance ends the read of the current pack.
 func (w *readWindow) advance() {
 	w.packs = w.packs[1:]

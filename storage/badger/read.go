@@ -99,14 +99,9 @@ func (s *Store) ReadEntries(
 		reader := s.newLogReader(txn, h, o.Alloc)
 		reader.class = o.Class
 		reader.peekBytes = o.PeekBytes
-		reader.readAhead = o.ReadAhead
 		defer reader.close()
-
 		var err error
 		entries, err = reader.read(indexRange{generation: h.State.Generation, from: lo, to: hi}, maxBytes)
-		if err == nil && o.ReadAhead {
-			s.readAhead(reader)
-		}
 		return err
 	})
 	if err != nil {

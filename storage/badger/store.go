@@ -44,7 +44,6 @@ type Store struct {
 	index   indexState
 	io      *iosched.Scheduler
 
-	readAheads    readAheadQueue
 	corruptRanges sync.Map // set of storage.EntryRange; see TakeCorruptRanges
 
 	closeMu sync.RWMutex // read-locked while db is in use; write-locked by Close
@@ -604,7 +603,6 @@ func (s *Store) Close() error {
 	}
 
 	s.closed = true
-	s.readAheads.stop()
 	s.extents.appender.Close()
 	s.extents.dir.Close()
 

@@ -546,13 +546,9 @@ func (f *fetchState) readRecords(
 		return nil
 	}
 
-	// If the partitions take turns, prefetched records could be evicted before their next turn.
-	isInEveryResponse := f.session.active.Len()*int(cached.request.PartitionMaxBytes) <= result.maxBytes
-
 	// Without MinOne, a consumer could never pass a batch that is larger than its limits.
 	chunks, aborted, err := f.readChunks(v, offset, logreader.Limits{
 		MaxBytes: maxBytes, MinOne: result.bytes == 0, Upto: upto, Blocks: &result.blocks,
-		ReadAhead: isInEveryResponse && !f.isProbe,
 	})
 	if logreader.IsPending(err) {
 		result.loading = true

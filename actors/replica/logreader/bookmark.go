@@ -7,7 +7,6 @@ import "sync/atomic"
 type bookmark struct {
 	offset int64
 	index  uint64
-	reads  int // consecutive reads that led to offset, including this one
 	// last locates the last records of the read. A share group that takes only part of a batch
 	// continues among them.
 	last entryRange
@@ -29,32 +28,9 @@ func (b *bookmarks) slot(offset int64) *atomic.Pointer[bookmark] {
 
 func (b *bookmarks) put(m *bookmark) { b.slot(m.offset).Store(m) }
 
-// endingAt returns the bookmark of a read that ended at offset, or nil.
-func (b *bookmarks) endingAt(offset int64) *bookmark {
-	if m := b.slot(offset).Load(); m != nil && m.offset == offset {
-		return m
-	}
-	return nil
-}
-
-// minReadsForReadAhead is the number of consecutive reads after which a reader counts as sequential.
-// A client that seeks sends one or two further fetches before it has processed the first.
-const minReadsForReadAhead = 3
-
-// readsEndingAt returns the number of consecutive reads that led to offset.
-func (l *Log) readsEndingAt(offset int64) int {
-	if l.shared == nil {
-		return 0
-	}
-	if m := l.shared.bookmarks.endingAt(offset); m != nil {
-		return m.reads
-	}
-	return 0
-}
-
 // lookupIndex returns the cached entry index for offset, or 0.
 func (b *bookmarks) lookupIndex(offset int64) uint64 {
-	if m := b.endingAt(offset); m != nil {
+	if m := b.slot(offset).Load(); m != nil && m.offset == offset {
 		return m.index
 	}
 

@@ -37,8 +37,7 @@ type Log struct {
 	class  iosched.Class // of store reads; Foreground in a published Log
 	// awaitsRepair makes the store reads wait for the repair of damaged entries.
 	awaitsRepair bool
-	peekBytes    int  // of store reads; see storage.ReadOptions
-	readAhead    bool // of store reads
+	peekBytes    int // of store reads; see storage.ReadOptions
 }
 
 // WithClass returns a copy of l whose scans and searches use the given I/O class. Reads use Limits.Class.
@@ -133,8 +132,6 @@ type Limits struct {
 	Class iosched.Class
 	// AwaitRepair makes the read wait for the repair of a damaged entry. Actors must not set it.
 	AwaitRepair bool
-	// ReadAhead lets the store prefetch the next read, if this one continues several others.
-	ReadAhead bool
 
 	skipEmpty bool // see ReadForConsumer
 }
@@ -188,7 +185,6 @@ func (l *Log) read(offset int64, limits Limits, m ReadCounter) ([]Chunk, *Log, e
 
 	stored := l.WithClass(limits.Class)
 	stored.awaitsRepair = limits.AwaitRepair
-	stored.readAhead = limits.ReadAhead && l.readsEndingAt(offset) >= minReadsForReadAhead
 	if err := stored.readStore(offset, r); err != nil {
 		if newest := l.newerLogForRetry(err); newest != nil {
 			return newest.read(offset, limits, m)

@@ -17,18 +17,14 @@ import (
 // peekingStore supports peeks, and counts the bytes that it returns.
 type peekingStore struct {
 	storage.Store
-	bytes      int
-	readAheads int                 // reads with that option
-	garble     func(header []byte) // if set, changes the result of each peek
+	bytes  int
+	garble func(header []byte) // if set, changes the result of each peek
 }
 
 func (s *peekingStore) ReadEntries(
 	r storage.ReplicaID, lo, hi, maxBytes uint64, o storage.ReadOptions,
 ) ([]*raftpb.Entry, error) {
 	stored, err := s.Entries(r, lo, hi, maxBytes)
-	if o.ReadAhead {
-		s.readAheads++
-	}
 
 	var entries []*raftpb.Entry
 	for _, e := range stored {
@@ -106,25 +102,6 @@ func TestReadWithWantBytesReturnsWholeEntries(t *testing.T) {
 	limits := Limits{MaxBytes: 50 << 20, WantBytes: timedEntryBytes * 5 / 2, MinOne: true, Upto: l.HighWatermark}
 	if chunks, err := l.Read(0, limits); err != nil || len(chunks) != 2 || store.bytes > limits.WantBytes {
 		t.Errorf("got %d entries and error %v after reading %d bytes, want 2 entries", len(chunks), err, store.bytes)
-	}
-}
-
-func TestOnlySequentialReadsReadAhead(t *testing.T) {
-	l, store := newTimedLog(t)
-	for _, read := range []struct {
-		offset        int64
-		allowed, want bool
-	}{
-		{0, true, false},
-		{100, true, false}, {102, true, false}, {104, true, false}, // a seek, and the client's prefetches
-		{106, true, true}, {108, false, false}, {110, true, true},
-		{50, true, false},
-	} {
-		store.readAheads = 0
-		limits := Limits{MaxBytes: timedEntryBytes * 3 / 2, Upto: l.HighWatermark, ReadAhead: read.allowed}
-		if _, err := l.Read(read.offset, limits); err != nil || (store.readAheads > 0) != read.want {
-			t.Errorf("%+v: %d store reads read ahead (error %v)", read, store.readAheads, err)
-		}
 	}
 }
 

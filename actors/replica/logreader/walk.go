@@ -52,7 +52,7 @@ func (l *Log) collectFrom(index uint64, offset int64, r *batchCollector) error {
 		r.mark = b.Mark()
 	}
 
-	mark := bookmark{reads: l.readsEndingAt(offset) + 1}
+	var mark bookmark
 	err := l.walkEntries(from, readOptions{alloc: alloc, nextReadSize: r.prepareNextRead},
 		func(index uint64, data []byte) (bool, error) {
 			collected := r.bytes
@@ -209,7 +209,7 @@ func (l *Log) ScanRange(from, to int64, f func(batch.Batch) error) error {
 func (l *Log) readEntries(lo, hi, maxBytes uint64, alloc func(int) []byte) ([]*raftpb.Entry, error) {
 	for {
 		entries, err := storage.ReadEntries(l.src.Store, l.src.Replica, lo, hi, maxBytes,
-			storage.ReadOptions{Alloc: alloc, Class: l.class, PeekBytes: l.peekBytes, ReadAhead: l.readAhead})
+			storage.ReadOptions{Alloc: alloc, Class: l.class, PeekBytes: l.peekBytes})
 		if !l.awaitsRepair || !storage.AwaitRepair(err) {
 			return entries, err
 		}
