@@ -137,7 +137,9 @@ func (n *testNode) openLeader(topic string, raftGroup storage.RaftGroupID, repli
 func (f *groupFixture) newHost() *Host[*group.Coordinator] {
 	kind := GroupKind(func() group.Config {
 		return group.Config{
-			Offsets: offsets.Config{MaxMetadataBytes: 100, RetentionMS: cmp.Or(f.retention, 1e9)},
+			Offsets: offsets.Config{
+				MaxMetadataBytes: 100, RetentionMS: func() int64 { return cmp.Or(f.retention, 1e9) },
+			},
 			Classic: classic.Config{MinSessionTimeoutMS: 1, MaxSessionTimeoutMS: 3_600_000, MaxSize: 10},
 		}
 	}, cmp.Or(f.retentionInterval, time.Hour), 0)

@@ -56,6 +56,7 @@ func (n *Node) registration() metadata.Node {
 
 		RegistryURL:     n.local.config.Registry.URL,
 		StartedCordoned: cordoned != "",
+		Settings:        n.local.nodeCtx.Config.ClusterSettings(),
 	}
 
 	for _, l := range addrs.Listeners {

@@ -32,7 +32,6 @@ import (
 	"github.com/troupe-mq/troupe/actors/nodehealth"
 	"github.com/troupe-mq/troupe/actors/replica"
 	"github.com/troupe-mq/troupe/actors/security/authn"
-	"github.com/troupe-mq/troupe/actors/security/authz"
 	"github.com/troupe-mq/troupe/actors/transport"
 	"github.com/troupe-mq/troupe/protocol/configdef"
 	"github.com/troupe-mq/troupe/protocol/coordination/group"
@@ -179,14 +178,12 @@ func (b *builder) cluster() handler.Cluster {
 
 // initServices creates the services that depend on no other component.
 func (b *builder) initServices() error {
-	acls, enabled, err := authz.ReadSettings(b.Setting)
+	guard, err := newACLGuard(b.nodeCtx)
 	if err != nil {
 		return err
 	}
-	if enabled {
-		b.guard = authz.NewRulesCache(acls)
-	}
 
+	b.guard = guard
 	b.replicas = &replicamgr.Replicas{}
 	b.quotas = quota.NewManager()
 	b.trafficTable = traffic.NewTable(maxTrafficRows(b.config.Memory), b.nodeCtx.Now)

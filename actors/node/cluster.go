@@ -31,7 +31,6 @@ import (
 	"github.com/troupe-mq/troupe/actors/schemaregistry/host"
 	"github.com/troupe-mq/troupe/actors/security/audit"
 	"github.com/troupe-mq/troupe/actors/security/authn"
-	"github.com/troupe-mq/troupe/actors/security/authz"
 	"github.com/troupe-mq/troupe/actors/supervisor"
 	"github.com/troupe-mq/troupe/actors/topicadmin"
 	"github.com/troupe-mq/troupe/protocol"
@@ -55,7 +54,7 @@ type services struct {
 	leaders       *leadership.Manager
 	members       *membership.Manager
 	placer        *controller.Placer
-	guard         *authz.RulesCache // nil if authorization is disabled
+	guard         *aclGuard
 	quotas        *quota.Manager
 	clientMetrics *clientmetrics.Manager // KIP-714 client telemetry
 	trafficTable  *traffic.Table
@@ -174,8 +173,16 @@ func (svc *services) HasLeaderReplica() bool {
 	return slices.ContainsFunc(svc.replicas.All(), isLeader)
 }
 
-// StaticSetting implements handler.BrokerConfig.
+// StaticSetting implements handler.BrokerConfig. It returns the value in effect, which can come
+// from the configuration of another node.
 func (svc *services) StaticSetting(name string) (string, bool) {
+	if v, ok := svc.nodeCtx.AdoptedAuthorizer()[name]; ok {
+		return v.Text(), true
+	}
+	if v, ok := svc.Image().CombinedSetting(name); ok {
+		return v.Text(), true
+	}
+
 	v, ok := svc.config.Settings[name]
 	return v, ok
 }
@@ -203,19 +210,6 @@ func (svc *services) SetLogLevel(level string) {
 // Setting implements handler.BrokerConfig.
 func (svc *services) Setting(name string) configdef.Value {
 	return svc.nodeCtx.Setting(name)
-}
-
-// Authorizer implements handler.ClientServices.
-func (svc *services) Authorizer() authz.Authorizer {
-	if svc.guard == nil {
-		return authz.AllowAll{}
-	}
-	return svc.guard.RulesFor(svc.nodeCtx.Image().ACLs)
-}
-
-// isSuperUser reports whether an authorizer is configured and p is one of its super users.
-func (svc *services) isSuperUser(p authz.Principal) bool {
-	return svc.guard != nil && svc.guard.RulesFor(svc.nodeCtx.Image().ACLs).IsSuperUser(p)
 }
 
 // Audit implements handler.ClientServices.

@@ -110,6 +110,7 @@ func (b *builder) serve() {
 		return
 	}
 
+	b.nodeCtx.WatchAuthorizers()
 	b.warnMalformedSettings()
 	b.warnIgnoredSettings()
 	b.nodeCtx.Log.Info("node started", "event", "node.started", "version", b.config.Version,
@@ -239,7 +240,9 @@ func (svc *services) groupConfig() group.Config {
 		Offsets: offsets.Config{
 			InitialEpoch:     1,
 			MaxMetadataBytes: int(svc.nodeCtx.Settings().Number("offset.metadata.max.bytes")),
-			RetentionMS:      svc.nodeCtx.Settings().Number("offsets.retention.minutes") * time.Minute.Milliseconds(),
+			RetentionMS: func() int64 {
+				return svc.nodeCtx.Settings().Number("offsets.retention.minutes") * time.Minute.Milliseconds()
+			},
 		},
 		Classic: classic.Config{
 			InitialRebalanceDelayMS: svc.nodeCtx.Settings().Number("group.initial.rebalance.delay.ms"),

@@ -69,7 +69,7 @@ func TestGroupConfigReadsPaddedRetention(t *testing.T) {
 	n := &services{nodeCtx: nodectx.New(nodectx.Options{
 		ID: 1, Runtime: actors.Goroutines{}, Config: metadata.LocalConfig{Node: 1, Static: static},
 	})}
-	if got := n.groupConfig().Offsets.RetentionMS; got != 120_000 {
+	if got := n.groupConfig().Offsets.RetentionMS(); got != 120_000 {
 		t.Errorf("offset retention is %d ms, want 120000", got)
 	}
 }

@@ -197,7 +197,7 @@ func (c *imageCounts) loadOf(image *metadata.Image, usable func(metadata.NodeID)
 	}
 
 	for _, id := range slices.Sorted(maps.Keys(image.Nodes)) {
-		if image.CheckPlacementNode(id) != nil {
+		if !image.IsPlacementNode(id) {
 			continue
 		}
 

@@ -63,9 +63,9 @@ type Move struct {
 // Voters in a topic's preferred leader racks precede the other replicas.
 // Plan is deterministic and prefers changes that copy no additional data.
 //
-// Unusable and cordoned nodes receive no replicas, and lose replicas only if they are draining.
-// Pinned partitions count toward node load, but are only repaired, as are all while rebalancing is
-// paused.
+// Unusable, cordoned and unmatched nodes receive no replicas, and lose replicas only if they are
+// draining. Pinned partitions count toward node load, but are only repaired, as are all while
+// rebalancing is paused.
 func Plan(image *metadata.Image, usable func(metadata.NodeID) bool) []Move {
 	return computePlan(planInput{image: image, usable: usable})
 }
@@ -175,7 +175,8 @@ type planNode struct {
 	rack       string
 	canRestore bool // can rebuild its lost replicas
 	available  bool // can also reinstate its departing replicas
-	usable     bool // available and not cordoned
+	excluded   bool // cordoned or unmatched
+	usable     bool // available and not excluded
 	inCooldown bool // receives only mandatory moves
 	replicas   int
 	leaders    int // preferred leaderships
@@ -215,7 +216,8 @@ func newPlanState(in planInput) *planState {
 
 		node := &planNode{id: id, rack: n.Rack, available: in.usable(id), inCooldown: in.cooldown[id]}
 		node.canRestore = node.available || slices.Contains(in.recent, id)
-		node.usable = node.available && !image.IsCordoned(id)
+		node.excluded = !image.IsPlacementNode(id)
+		node.usable = node.available && !node.excluded
 		s.addNode(node)
 	}
 

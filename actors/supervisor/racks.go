@@ -99,7 +99,7 @@ func (s *planState) awaitsBetterRack(p *planPartition, i int, to *planNode) bool
 
 	return slices.ContainsFunc(s.nodes, func(n *planNode) bool {
 		isFree := n.id == p.targets[i].Node || !p.hasTargetOn(n.id)
-		mayReturn := !n.available && !s.image.IsCordoned(n.id)
+		mayReturn := !n.available && !n.excluded
 		return isFree && mayReturn && s.separatesVoters(p, i, n, to)
 	})
 }

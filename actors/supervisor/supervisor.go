@@ -127,7 +127,7 @@ type planDependency struct {
 	recent       bool
 	longDown     bool // pending replicas are redirected
 	targetVoters int  // partitions only
-	frozen       bool // the node is cordoned, or the partition is excluded from rebalancing
+	frozen       bool // the node is no placement node, or the partition is excluded from rebalancing
 
 	leaderRacks string // partitions only; comma-separated
 }
@@ -222,7 +222,7 @@ func planDependencies(in Input, longDown map[metadata.NodeID]bool) (all []planDe
 			usable:      in.Usable(id),
 			recent:      slices.Contains(in.Recent, id),
 			longDown:    longDown[id],
-			frozen:      in.Image.IsCordoned(id),
+			frozen:      !in.Image.IsPlacementNode(id),
 		})
 	}
 

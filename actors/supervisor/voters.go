@@ -87,6 +87,22 @@ func RemoveVoter(
 	return withVoters(image, voters), nil
 }
 
+// checkMatchingCapacity is like Image.CheckCapacityWithout, but does not count unmatched nodes.
+func checkMatchingCapacity(image *metadata.Image, id metadata.NodeID) *protocol.Error {
+	if err := image.CheckCapacityWithout(id); err != nil {
+		return err
+	}
+
+	matching := *image // Images are shared and immutable.
+	matching.Nodes = maps.Clone(image.Nodes)
+	maps.DeleteFunc(matching.Nodes, func(n metadata.NodeID, _ *metadata.Node) bool { return image.IsUnmatched(n) })
+	if matching.CheckCapacityWithout(id) != nil {
+		return protocol.Errorf(kerr.InvalidReplicationFactor, "cannot decommission node %d: its replicas need a new "+
+			"node whose cluster-wide settings match no member; correct the differences in troupe cluster status", id)
+	}
+	return nil
+}
+
 // CheckDecommission returns an error if the cluster cannot continue without node id: too few nodes
 // would remain for the replicas, or the remaining metadata voters would lack a live majority. Raft
 // could neither complete nor cancel a change to such voters. isLive reports whether a node is running
@@ -95,7 +111,7 @@ func CheckDecommission(image *metadata.Image, isLive func(metadata.NodeID) bool,
 	if image.Nodes[id] == nil {
 		return nil
 	}
-	if err := image.CheckCapacityWithout(id); err != nil {
+	if err := checkMatchingCapacity(image, id); err != nil {
 		return err
 	}
 	if image.Meta == nil || image.Nodes[id].State == metadata.Draining {

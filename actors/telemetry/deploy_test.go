@@ -130,10 +130,10 @@ func readAlertRules(t *testing.T) (all []alertRule) {
 	return slices.DeleteFunc(all, func(r alertRule) bool { return r.Alert == "" })
 }
 
-// problemAlertPattern extracts the lowest severity and the excluded kind from an alert on cluster
+// problemAlertPattern extracts the lowest severity and the excluded kinds from an alert on cluster
 // problems.
 var problemAlertPattern = regexp.MustCompile(
-	`^(?:max by \([^)]+\) \()?troupe:cluster_problems:max\{severity=~?"(\w+)[^"]*"(?:, kind!="([^"]+)")?\}\)? > 0`)
+	`^(?:max by \([^)]+\) \()?troupe:cluster_problems:max\{severity=~?"(\w+)[^"]*"(?:, kind![=~]"([^"]+)")?\}\)? > 0`)
 
 func TestAlertsHaveTestsAndRunbooks(t *testing.T) {
 	tests, runbooks := readText(t, observabilityDir+"/rules_test.yml"), readText(t, runbooksPage)
@@ -172,7 +172,8 @@ func TestProblemKindsHaveAlertsAndRunbooks(t *testing.T) {
 		var severities []string
 		for _, r := range rules {
 			m := problemAlertPattern.FindStringSubmatch(r.Expr)
-			if r.Labels["kind"] == kind || m != nil && m[1] == severity && m[2] != kind {
+			coversKind := m != nil && m[1] == severity && !slices.Contains(strings.Split(m[2], "|"), kind)
+			if r.Labels["kind"] == kind || coversKind {
 				severities = append(severities, r.Labels["severity"])
 			}
 		}

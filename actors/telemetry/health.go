@@ -20,6 +20,14 @@ var healthFamilies = []metricFamily{
 				p.addValue(float64(a.AgeMS) / 1000)
 			}
 		}},
+	{"troupe.cluster.setting.values", gauge, "{value}", []string{"setting"},
+		"Number of different values that the nodes have for a cluster-wide setting. A setting on which they " +
+			"agree has no series.",
+		func(r *scrapeData, p *pointSet) {
+			for _, d := range r.Image.SettingDifferences() {
+				p.addValue(float64(len(d.Nodes)), d.Setting.Name)
+			}
+		}},
 	{"troupe.partitions", gauge, "{partition}", nil, "Number of partitions in the cluster, including internal topics.",
 		readScalar(func(o *node.Observation) int { return o.Cluster.Partitions })},
 	{"troupe.partitions.leaderless", gauge, "{partition}", nil,

@@ -85,6 +85,9 @@ func (n *NewTopic) Plan(c Cluster) error {
 	if err := c.Image().ValidatePlacement(n.Placement, n.Replicas); err != nil {
 		return err
 	}
+	if err := c.Image().CheckSettingsMatch(n.Placement...); err != nil {
+		return err
+	}
 	if err := n.checkPolicy(c); err != nil {
 		return err
 	}

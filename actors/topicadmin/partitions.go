@@ -43,6 +43,9 @@ func AddPartitions(
 	} else if rejected := c.Image().ValidatePlacement(placement, first.ReplicationFactor()); rejected != nil {
 		return rejected
 	}
+	if err := c.Image().CheckSettingsMatch(placement...); err != nil {
+		return err
+	}
 
 	readers := len(first.Replicas) - first.ReplicationFactor()
 	if err := budget.reserveReplicas(c, added*(replicas+readers)); err != nil || validateOnly {

@@ -71,6 +71,9 @@ func tryReassignment(ctx context.Context, c Cluster, r Reassignment) error {
 	if err := validateReassignment(p, nodes, r.AllowResize); err != nil {
 		return err
 	}
+	if err := c.Image().CheckSettingsMatch(nodes); err != nil {
+		return err
+	}
 	if err := checkVoterCount(c, p, len(nodes)); err != nil {
 		return err
 	}

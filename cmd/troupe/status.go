@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/troupe-mq/troupe/actors/monitoring/backlog"
+	"github.com/troupe-mq/troupe/actors/monitoring/clusterhealth"
 	"github.com/troupe-mq/troupe/actors/monitoring/diagnosis"
 	"github.com/troupe-mq/troupe/cmd/troupe/cli/explain"
 	"github.com/troupe-mq/troupe/protocol/adminapi"
@@ -147,18 +148,27 @@ type problemRow struct {
 }
 
 // groupProblems returns one row per kind and node, so that the output does not grow with the number
-// of partitions.
+// of partitions. Each differing setting has its own row.
 func groupProblems(problems []adminapi.Problem) (rows []*problemRow) {
 	type rowKey struct {
-		kind string
-		node int32
+		kind   string
+		node   int32
+		reason string
 	}
+	keyOf := func(x adminapi.Problem) rowKey {
+		key := rowKey{kind: x.Kind, node: x.Node}
+		if clusterhealth.Kind(x.Kind) == clusterhealth.SettingsDiffer {
+			key.reason = x.Reason
+		}
+		return key
+	}
+
 	byKey := map[rowKey]*problemRow{}
 	for i, x := range problems {
 		if x.RootCauseIndex != i {
 			continue
 		}
-		key := rowKey{kind: x.Kind, node: x.Node}
+		key := keyOf(x)
 		if byKey[key] == nil {
 			byKey[key] = &problemRow{}
 			rows = append(rows, byKey[key])
@@ -170,8 +180,7 @@ func groupProblems(problems []adminapi.Problem) (rows []*problemRow) {
 		if x.RootCauseIndex == i {
 			continue
 		}
-		cause := problems[x.RootCauseIndex]
-		row := byKey[rowKey{kind: cause.Kind, node: cause.Node}]
+		row := byKey[keyOf(problems[x.RootCauseIndex])]
 		row.effects = append(row.effects, x)
 	}
 	return rows

@@ -63,11 +63,11 @@ groups:
           summary: 'Node {{ $labels.node }} is unreachable. Another failure may cause quorum loss.'
           runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupenodedown
       # Critical problems also count, so that brief elections do not restart the timer of their cause.
-      # TroupePoolNearlyFull covers its kind, because it also names the user.
+      # TroupePoolNearlyFull and TroupeSettingsDiffer cover their kinds, because they name the user or the setting.
       - alert: TroupeProblemWarning
         expr: >-
           max by (cluster_id, kind, node)
-          (troupe:cluster_problems:max{severity=~"warning|critical", kind!="pool-nearly-full"}) > 0
+          (troupe:cluster_problems:max{severity=~"warning|critical", kind!~"pool-nearly-full|settings-differ"}) > 0
           unless on (cluster_id, kind, node) ALERTS{severity="critical", alertstate="firing"}
         for: 5m
         labels: {severity: warning}
@@ -310,6 +310,14 @@ groups:
             Pool {{ $labels.pool }} on node {{ $labels.node_id }} is {{ $value | humanizePercentage }} full.
             Its largest user is {{ $labels.largest_user }}.
           runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupepoolnearlyfull
+      # The delay lets an ordinary rolling change finish.
+      - alert: TroupeSettingsDiffer
+        expr: max by (cluster_id, setting) (last_over_time(troupe_cluster_setting_values[1m])) > 1
+        for: 15m
+        labels: {severity: warning, kind: settings-differ}
+        annotations:
+          summary: 'The nodes have {{ $value }} different values for {{ $labels.setting }}.'
+          runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupesettingsdiffer
       - alert: TroupeDeadLetterRecordsLost
         expr: sum by (cluster_id, node_id) (increase(troupe_share_dead_letters_total{outcome="lost"}[1h])) > 0
         labels: {severity: warning, node: '{{ $labels.node_id }}'}

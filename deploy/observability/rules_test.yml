@@ -314,6 +314,20 @@ tests:
             exp_annotations:
               summary: Pool groups on node 1 is 85% full. Its largest user is User:jobs.
               runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupepoolnearlyfull
+  - interval: 30s
+    input_series:
+      - series: troupe_cluster_setting_values{cluster_id="bad", node_id="1", setting="log.retention.ms"}
+        values: 2x40
+      - series: troupe_cluster_setting_values{cluster_id="rolling", node_id="1", setting="log.retention.ms"}
+        values: 2x20
+    alert_rule_test:
+      - alertname: TroupeSettingsDiffer
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: {severity: warning, kind: settings-differ, cluster_id: bad, setting: log.retention.ms}
+            exp_annotations:
+              summary: The nodes have 2 different values for log.retention.ms.
+              runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupesettingsdiffer
   - interval: 1m
     input_series:
       - series: troupe_tiering_upload_lag_bytes{cluster_id="bad", instance="a", node_id="1"}

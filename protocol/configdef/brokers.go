@@ -16,6 +16,13 @@ const RackSelector = "org.apache.kafka.common.replica.RackAwareReplicaSelector"
 // StandardAuthorizer is the class name of Kafka's ACL authorizer.
 const StandardAuthorizer = "org.apache.kafka.metadata.authorizer.StandardAuthorizer"
 
+// Names of the broker settings of the authorizer.
+const (
+	AuthorizerClass = "authorizer.class.name"
+	SuperUsers      = "super.users"
+	AllowEveryone   = "allow.everyone.if.no.acl.found"
+)
+
 // RebalanceProtocols is the name of the broker setting that lists the enabled group protocols.
 const RebalanceProtocols = "group.coordinator.rebalance.protocols"
 
@@ -30,14 +37,14 @@ func buildBrokerSettings() []Setting {
 	all := []Setting{
 		readOnly(listSetting("advertised.listeners", "",
 			"Listener addresses advertised to clients in metadata responses.")),
-		readOnly(boolSetting("allow.everyone.if.no.acl.found", "false", "",
-			"Whether the authorizer allows all principals to access resources that have no ACLs.")),
-		readOnly(public(enumSetting("authorizer.class.name", "", "",
+		readOnly(clusterWide(boolSetting(AllowEveryone, "false", "",
+			"Whether the authorizer allows all principals to access resources that have no ACLs."))),
+		readOnly(clusterWide(public(enumSetting(AuthorizerClass, "", "",
 			"Authorizer for client requests. Set it to Kafka's StandardAuthorizer class name to "+
-				"enforce ACLs. If empty, all requests are allowed.", "", StandardAuthorizer))),
-		readOnly(boolSetting("auto.create.topics.enable", "true", "",
+				"enforce ACLs. If empty, all requests are allowed.", "", StandardAuthorizer)))),
+		readOnly(clusterWide(boolSetting("auto.create.topics.enable", "true", "",
 			"Whether to create a topic automatically when a client requests metadata for a topic "+
-				"that does not exist.")),
+				"that does not exist."))),
 		readOnly(intSetting("broker.id", "-1", "", -1, "Unique ID of this node. Same as node.id.")),
 		readOnly(stringSetting("broker.rack", "", "",
 			"Failure domain of this node, such as its rack, availability zone or host.")),
@@ -45,9 +52,9 @@ func buildBrokerSettings() []Setting {
 			"Time in milliseconds after which an idle client connection is closed.")),
 		readOnly(boolSetting("controlled.shutdown.enable", "true", "",
 			"Whether the node transfers its partition leaderships before shutting down.")),
-		readOnly(intSetting("default.replication.factor", "3", "", 1,
-			"Replication factor of topics created without an explicit value. Limited to the number of nodes.")),
-		readOnly(boolSetting("delete.topic.enable", "true", "", "Whether clients can delete topics.")),
+		readOnly(clusterWide(intSetting("default.replication.factor", "3", "", 1,
+			"Replication factor of topics created without an explicit value. Limited to the number of nodes."))),
+		readOnly(unanimous(boolSetting("delete.topic.enable", "true", "", "Whether clients can delete topics."))),
 		readOnly(intSetting("fetch.max.bytes", "57671680", "", 1024, "Maximum size of a fetch response, in bytes.")),
 		readOnly(intSetting("group.initial.rebalance.delay.ms", "3000", "", 0,
 			"Time in milliseconds that a new group waits for more members before its first rebalance.")),
@@ -72,8 +79,8 @@ func buildBrokerSettings() []Setting {
 		readOnly(intSetting("max.request.partition.size.limit", "2000", "", 1,
 			"Maximum number of partitions in a DescribeTopicPartitions response.")),
 		readOnly(intSetting("node.id", "-1", "", -1, "Unique ID of this node.")),
-		readOnly(intSetting("num.partitions", "1", "", 1,
-			"Number of partitions of topics created without an explicit value.")),
+		readOnly(clusterWide(intSetting("num.partitions", "1", "", 1,
+			"Number of partitions of topics created without an explicit value."))),
 		readOnly(intSetting("offset.metadata.max.bytes", "4096", "", 0,
 			"Maximum size of the metadata in an offset commit, in bytes.")),
 		readOnly(requireItem("broker", "Troupe has no dedicated controllers, so run it only on the brokers",
@@ -90,8 +97,8 @@ func buildBrokerSettings() []Setting {
 		readOnly(intSetting("producer.id.expiration.check.interval.ms", "600000", "", 1,
 			"Maximum interval in milliseconds between checks for idle idempotent producers. "+
 				"Retention checks also expire producers.")),
-		restorable(intSetting("producer.id.expiration.ms", "86400000", "", 1,
-			"Time in milliseconds after which a partition discards the state of an idle idempotent producer.")),
+		restorable(longest(intSetting("producer.id.expiration.ms", "86400000", "", 1,
+			"Time in milliseconds after which a partition discards the state of an idle idempotent producer."))),
 		readOnly(longSetting("queued.max.request.bytes", "-1", "", -1, maxLong,
 			"Maximum total size of in-flight requests per node, in bytes. -1 uses "+
 				memshare.Requests.String()+" of the node's memory.")),
@@ -104,12 +111,13 @@ func buildBrokerSettings() []Setting {
 			RackSelector, "")),
 		notApplicable(longSetting("replica.alter.log.dirs.io.max.bytes.per.second", "9223372036854775807", "", 0,
 			maxLong, oneDirectory)),
-		readOnly(boolSetting("replication.factor.clamp.enable", "false", "",
+		readOnly(clusterWide(boolSetting("replication.factor.clamp.enable", "false", "",
 			"Whether to reduce a new topic's replication factor to the number of nodes instead of "+
-				"rejecting the request. Intended for development. Troupe only.")),
+				"rejecting the request. Intended for development. Troupe only."))),
 		readOnly(intSetting("socket.request.max.bytes", "104857600", "", 1,
 			"Maximum size of a client request, in bytes.")),
-		readOnly(principalListSetting("super.users", "Semicolon-separated principals that bypass all ACL checks.")),
+		readOnly(clusterWide(principalListSetting(SuperUsers,
+			"Semicolon-separated principals that bypass all ACL checks."))),
 	}
 
 	all = slices.Concat(all,
@@ -119,12 +127,15 @@ func buildBrokerSettings() []Setting {
 	all = append(all, readOnly(telemetryMaxBytesSetting()))
 
 	// The broker default of a topic setting shares its definition, except that mirrors do not copy
-	// broker settings.
+	// broker settings. Any node can lead a partition, so the nodes must agree on the default.
 	for _, t := range TopicSettings {
 		if t.Broker != "" {
 			t.Name = t.Broker
 			t.Broker = ""
 			t.Copy.Mirror = MirrorNever
+			if t.Support == Implemented {
+				t.Scope = max(t.Scope, ClusterWide)
+			}
 			all = append(all, t)
 		}
 	}
@@ -149,23 +160,23 @@ func retentionAndTxnSettings() []Setting {
 		readOnly(intSetting("log.roll.hours", "168", "", 1,
 			"Age in hours after which the active segment becomes eligible for log compaction. "+
 				"log.roll.ms takes precedence.")),
-		readOnly(intSetting("offsets.retention.minutes", "10080", "", 1,
+		readOnly(longest(intSetting("offsets.retention.minutes", "10080", "", 1,
 			"Retention time in minutes for the committed offsets of empty groups and of topics "+
-				"that a group no longer subscribes to.")),
-		readOnly(intSetting("offsets.topic.num.partitions", "50", "", 1,
-			"Number of partitions of the __consumer_offsets topic.")),
-		readOnly(intSetting("offsets.topic.replication.factor", "3", "", 1,
-			"Replication factor of the __consumer_offsets topic. Limited to the number of nodes.")),
+				"that a group no longer subscribes to."))),
+		readOnly(clusterWide(intSetting("offsets.topic.num.partitions", "50", "", 1,
+			"Number of partitions of the __consumer_offsets topic."))),
+		readOnly(clusterWide(intSetting("offsets.topic.replication.factor", "3", "", 1,
+			"Replication factor of the __consumer_offsets topic. Limited to the number of nodes."))),
 		readOnly(intSetting("transaction.max.timeout.ms", "900000", "", 1,
 			"Maximum transaction timeout that a producer can request, in milliseconds.")),
 		readOnly(intSetting("transaction.remove.expired.transaction.cleanup.interval.ms", "3600000", "", 1,
 			"Interval in milliseconds between checks for expired transactional IDs.")),
-		readOnly(intSetting("transaction.state.log.num.partitions", "50", "", 1,
-			"Number of partitions of the __transaction_state topic.")),
-		readOnly(intSetting("transaction.state.log.replication.factor", "3", "", 1,
-			"Replication factor of the __transaction_state topic. Limited to the number of nodes.")),
-		readOnly(intSetting("transactional.id.expiration.ms", "604800000", "", 1,
-			"Time in milliseconds after which a transactional ID with no open transaction expires.")),
+		readOnly(clusterWide(intSetting("transaction.state.log.num.partitions", "50", "", 1,
+			"Number of partitions of the __transaction_state topic."))),
+		readOnly(clusterWide(intSetting("transaction.state.log.replication.factor", "3", "", 1,
+			"Replication factor of the __transaction_state topic. Limited to the number of nodes."))),
+		readOnly(clusterWide(intSetting("transactional.id.expiration.ms", "604800000", "", 1,
+			"Time in milliseconds after which a transactional ID with no open transaction expires."))),
 		readOnly(longSetting("log.retention.check.interval.ms", "300000", "", 1, maxLong,
 			"Interval in milliseconds between checks for records that exceed retention.ms or retention.bytes.")),
 		readOnly(longSetting("offsets.retention.check.interval.ms", "600000", "", 1, maxLong,

@@ -54,9 +54,9 @@ func moveSettings() []Setting {
 			"Whether this node returns leaderships to their preferred leaders automatically.")),
 		readOnly(longSetting("leader.imbalance.check.interval.seconds", "1", "", 1, maxLong,
 			"Interval in seconds between automatic transfers to preferred leaders. Kafka's default is 300.")),
-		temporary(boolSetting(AutoReplicaRebalance, "true", "",
+		temporary(clusterWide(boolSetting(AutoReplicaRebalance, "true", "",
 			"Whether the cluster moves replicas to balance nodes and racks. Repairs, decommissioning and "+
-				"reassignments are not affected. Cluster-wide. Troupe only.")),
+				"reassignments are not affected. Cluster-wide. Troupe only."))),
 		temporary(longSetting("follower.replication.throttled.rate", "9223372036854775807", "", 0, maxLong,
 			"Maximum rate in bytes per second at which a node receives the new replicas in "+
 				"follower.replication.throttled.replicas. Set it dynamically, or identically on all nodes.")),
@@ -66,9 +66,9 @@ func moveSettings() []Setting {
 		temporary(boolSetting(ThrottleAllReplicas, "false", "",
 			"Whether the replication throttle rates apply to all new replicas, including those of automatic "+
 				"moves, regardless of the topics' throttled replica lists. Troupe only.")),
-		restorable(boolSetting(RaiseTwoReplicas, "true", "",
+		restorable(clusterWide(boolSetting(RaiseTwoReplicas, "true", "",
 			"Whether a new topic with replication factor 2 gets three replicas when three nodes exist, so that it "+
 				"tolerates a node failure. Explicit assignments are not changed, but a reassignment down to two "+
-				"replicas is rejected. Troupe only.")),
+				"replicas is rejected. Troupe only."))),
 	}
 }

@@ -9,15 +9,15 @@ import (
 // topicPolicySettings returns the rules that replace Kafka's topic policy plugins.
 func topicPolicySettings() []Setting {
 	limit := func(name, doc string) Setting {
-		return restorable(longSetting("topic.policy."+name, "-1", "", -1, maxLong,
-			doc+" -1 disables the rule. Troupe only."))
+		return restorable(clusterWide(longSetting("topic.policy."+name, "-1", "", -1, maxLong,
+			doc+" -1 disables the rule. Troupe only.")))
 	}
 
 	return []Setting{
-		restorable(patternSetting("topic.policy.exempt.pattern",
-			"Regular expression for the whole names of topics that are exempt from the topic policy. Troupe only.")),
-		restorable(patternSetting("topic.policy.name.pattern",
-			"Regular expression that the whole name of a new topic must match. Empty allows all names. Troupe only.")),
+		restorable(clusterWide(patternSetting("topic.policy.exempt.pattern",
+			"Regular expression for the whole names of topics that are exempt from the topic policy. Troupe only."))),
+		restorable(clusterWide(patternSetting("topic.policy.name.pattern",
+			"Regular expression that the whole name of a new topic must match. Empty allows all names. Troupe only."))),
 		limit("max.partitions", "Maximum partition count of a topic."),
 		limit("min.partitions", "Minimum partition count of a topic."),
 		limit("max.replication.factor", "Maximum replication factor of a topic."),

@@ -102,9 +102,9 @@ func shareBrokerSettings() (all []Setting) {
 		readOnly(intSetting("group.share.max.share.sessions", "2000", "", 1,
 			"Maximum number of share sessions per node. Each share consumer that fetches from the "+
 				"node uses one session.")),
-		readOnly(intSetting("share.coordinator.state.topic.num.partitions", "50", "", 1,
-			"Number of partitions of the __share_group_state topic.")),
-		readOnly(intSetting("share.coordinator.state.topic.replication.factor", "3", "", 1,
-			"Replication factor of the __share_group_state topic. Limited to the number of nodes.")),
+		readOnly(clusterWide(intSetting("share.coordinator.state.topic.num.partitions", "50", "", 1,
+			"Number of partitions of the __share_group_state topic."))),
+		readOnly(clusterWide(intSetting("share.coordinator.state.topic.replication.factor", "3", "", 1,
+			"Replication factor of the __share_group_state topic. Limited to the number of nodes."))),
 	)
 }

@@ -4,9 +4,9 @@ package configdef
 func tieringSettings() []Setting {
 	const unlimited = "9223372036854775807"
 	return []Setting{
-		readOnly(urlSetting("object.store.url",
+		readOnly(clusterWide(urlSetting("object.store.url",
 			"URL of the bucket for tiered storage and backups, with the scheme s3, gs, azblob or file. All nodes "+
-				"must use the same bucket. Troupe only.")),
+				"must use the same bucket. Troupe only."))),
 		readOnly(intSetting("object.store.request.timeout.ms", "30000", "", 1,
 			"Time in milliseconds for which an object store request may stall. A transfer that sustains the minimum "+
 				"rate can take longer. Troupe only.")),
@@ -22,8 +22,8 @@ func tieringSettings() []Setting {
 			"Interval in milliseconds between checks for records to upload or expire and for objects to delete.")),
 		restorable(intSetting("remote.log.reader.threads", "10", "", 1,
 			"Maximum number of concurrent remote reads per node, including prefetches.")),
-		readOnly(boolSetting("remote.log.storage.system.enable", "false", "",
+		readOnly(clusterWide(boolSetting("remote.log.storage.system.enable", "false", "",
 			"Whether topics can enable tiered storage. It requires object.store.url, which changes the default to "+
-				"true.")),
+				"true."))),
 	}
 }

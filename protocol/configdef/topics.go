@@ -27,9 +27,9 @@ func DeletionProtectedError(topic string) *protocol.Error {
 // TopicSettings lists Kafka 4's topic settings and Troupe's extensions, sorted by name.
 var TopicSettings = []Setting{
 	withCopyPolicy(RestoreEffective, MirrorAlways,
-		public(enumListSetting("cleanup.policy", "delete", "log.cleanup.policy",
+		unanimous(public(enumListSetting("cleanup.policy", "delete", "log.cleanup.policy",
 			"Cleanup policy: delete removes records by age or size, and compact retains the "+
-				"latest record per key. Both can be specified.", "delete", "compact", ""))),
+				"latest record per key. Both can be specified.", "delete", "compact", "")))),
 	portable(Setting{
 		Name:     "compression.gzip.level",
 		Type:     kmsg.ConfigTypeInt,
@@ -60,8 +60,8 @@ var TopicSettings = []Setting{
 		validate: inRange(-131072, 22),
 	}),
 	withCopyPolicy(RestoreEffective, MirrorIfDifferent,
-		longSetting("delete.retention.ms", "86400000", "log.cleaner.delete.retention.ms", 0, maxLong,
-			"Retention time of a tombstone after its first log compaction, in milliseconds.")),
+		longest(longSetting("delete.retention.ms", "86400000", "log.cleaner.delete.retention.ms", 0, maxLong,
+			"Retention time of a tombstone after its first log compaction, in milliseconds."))),
 	portable(boolSetting("errors.deadletterqueue.group.enable", "false", "",
 		"Whether share groups can use this topic as a dead-letter queue.")),
 	notApplicable(longSetting("file.delete.delay.ms", "60000", "log.segment.delete.delay.ms", 0, maxLong,
@@ -76,15 +76,15 @@ var TopicSettings = []Setting{
 	temporary(throttledReplicasSetting("leader.replication.throttled.replicas",
 		"Leaders to which leader.replication.throttled.rate applies, as PARTITION:BROKER pairs or *.")),
 	withCopyPolicy(RestoreEffective, MirrorIfTiered,
-		longSetting("local.retention.bytes", "-2", "log.local.retention.bytes", -2, maxLong,
+		longest(longSetting("local.retention.bytes", "-2", "log.local.retention.bytes", -2, maxLong,
 			"Size of the local log of a tiered partition, in bytes, above which uploaded records are deleted from "+
-				"the nodes. -1 is unlimited, and -2 uses retention.bytes.")),
+				"the nodes. -1 is unlimited, and -2 uses retention.bytes."))),
 	withCopyPolicy(RestoreEffective, MirrorIfTiered,
-		longSetting("local.retention.ms", "-2", "log.local.retention.ms", -2, maxLong,
+		longest(longSetting("local.retention.ms", "-2", "log.local.retention.ms", -2, maxLong,
 			"Age in milliseconds after which uploaded records of a tiered topic are deleted from the nodes. "+
-				"-1 is unlimited, and -2 uses retention.ms.")),
-	portable(longSetting("max.compaction.lag.ms", "9223372036854775807", "log.cleaner.max.compaction.lag.ms",
-		1, maxLong, "Maximum time in milliseconds that a record in a compacted topic remains uncompacted.")),
+				"-1 is unlimited, and -2 uses retention.ms."))),
+	portable(longest(longSetting("max.compaction.lag.ms", "9223372036854775807", "log.cleaner.max.compaction.lag.ms",
+		1, maxLong, "Maximum time in milliseconds that a record in a compacted topic remains uncompacted."))),
 	rejected(intSetting("max.decompressed.message.bytes", "2147483639", "max.decompressed.message.bytes", 1,
 		"Troupe limits the decompressed size of the whole batch instead")),
 	withCopyPolicy(RestoreEffective, MirrorIfDifferent,
@@ -108,11 +108,12 @@ var TopicSettings = []Setting{
 		Default:  "0.5",
 		Broker:   "log.cleaner.min.cleanable.ratio",
 		Doc:      "Fraction of uncompacted bytes in a partition above which log compaction starts.",
+		Scope:    ClusterLongest,
 		validate: validateRatio,
 	}),
 	withCopyPolicy(RestoreEffective, MirrorIfDifferent,
-		longSetting("min.compaction.lag.ms", "0", "log.cleaner.min.compaction.lag.ms", 0, maxLong,
-			"Minimum time in milliseconds that a record in a compacted topic remains uncompacted.")),
+		longest(longSetting("min.compaction.lag.ms", "0", "log.cleaner.min.compaction.lag.ms", 0, maxLong,
+			"Minimum time in milliseconds that a record in a compacted topic remains uncompacted."))),
 	restorable(intSetting("min.insync.replicas", "1", "min.insync.replicas", 1,
 		"Minimum number of replicas that must be in sync and fsync a write with acks=all, capped at the "+
 			"replication factor. Every write needs a majority, even if this value is lower.")),
@@ -131,20 +132,20 @@ var TopicSettings = []Setting{
 		boolSetting("remote.storage.enable", "false", "",
 			"Whether the topic moves records to the object store. Compacted topics cannot be tiered.")),
 	withCopyPolicy(RestoreEffective, MirrorAlways,
-		longSetting("retention.bytes", "-1", "log.retention.bytes", -1, maxLong,
+		longest(longSetting("retention.bytes", "-1", "log.retention.bytes", -1, maxLong,
 			"Size-based retention per partition, in bytes. The oldest records are deleted while "+
-				"at least this many bytes remain. -1 is unlimited.")),
+				"at least this many bytes remain. -1 is unlimited."))),
 	withCopyPolicy(RestoreEffective, MirrorAlways,
-		longSetting("retention.ms", "604800000", "log.retention.ms", -1, maxLong,
-			"Record retention time in milliseconds. -1 is unlimited.")),
-	portable(intSetting("segment.bytes", "1073741824", "log.segment.bytes", 14,
+		longest(longSetting("retention.ms", "604800000", "log.retention.ms", -1, maxLong,
+			"Record retention time in milliseconds. -1 is unlimited."))),
+	portable(longest(intSetting("segment.bytes", "1073741824", "log.segment.bytes", 14,
 		"Size in bytes at which the active segment becomes eligible for log compaction or upload. "+
-			"Troupe's segments are logical ranges, not files. Internal topics are compacted after at most 64 KiB.")),
+			"Troupe's segments are logical ranges, not files. Internal topics are compacted after at most 64 KiB."))),
 	notApplicable(intSetting("segment.index.bytes", "10485760", "log.index.size.max.bytes", 4, noSegmentFiles)),
 	notApplicable(longSetting("segment.jitter.ms", "0", "log.roll.jitter.ms", 0, maxLong, noSegmentFiles)),
-	portable(longSetting("segment.ms", "604800000", "log.roll.ms", 1, maxLong,
+	portable(longest(longSetting("segment.ms", "604800000", "log.roll.ms", 1, maxLong,
 		"Age in milliseconds after which the active segment becomes eligible for log "+
-			"compaction or upload. Troupe's segments are logical ranges, not files.")),
+			"compaction or upload. Troupe's segments are logical ranges, not files."))),
 	// A mirror does not copy it, because an unprotected source would remove a local protection.
 	restorable(boolSetting(DeletionProtection, "false", "",
 		"Whether to reject requests that delete the topic or its records. Retention and compaction continue. "+

@@ -1,6 +1,7 @@
 package metadata
 
 import (
+	"github.com/troupe-mq/troupe/protocol/configdef"
 	"github.com/troupe-mq/troupe/protocol/fairshare"
 	"github.com/troupe-mq/troupe/storage"
 )
@@ -99,6 +100,10 @@ type Image struct {
 	broker   *BrokerSettings
 	defaults *TopicSettings
 
+	combined       configdef.Values    // see CombinedSetting
+	peerAuthorizer configdef.Values    // see PeerAuthorizer
+	differences    []SettingDifference // see SettingDifferences
+
 	nodeValues  parsedConfigs[NodeID] // parsed NodeConfigs
 	groupValues parsedConfigs[string] // parsed GroupConfigs
 }
@@ -120,6 +125,9 @@ type Node struct {
 	RegistryURL string `json:"RegistryURL,omitempty"`
 	// StartedCordoned is set if the startup configuration has cordoned.log.dirs. See Image.IsCordoned.
 	StartedCordoned bool `json:"StartedCordoned,omitempty"`
+	// Settings contains the startup values of configdef.ClusterSettings, including the defaults, as
+	// ComparableText. A missing value is unknown, because an earlier build does not register it.
+	Settings map[string]string `json:"Settings,omitempty"`
 
 	// Features lists the supported levels. nil means baseFeatures.
 	Features map[string]LevelRange `json:"Features,omitempty"`

@@ -30,10 +30,15 @@ func (i *Image) CheckPlacementNode(n NodeID) *protocol.Error {
 		"The manual partition assignment includes broker %d, but all its log directories are cordoned.", n)
 }
 
-// NumPlacementNodes returns the number of eligible nodes that are not cordoned.
+// IsPlacementNode reports whether n is eligible, and neither cordoned nor unmatched.
+func (i *Image) IsPlacementNode(n NodeID) bool {
+	return i.CheckPlacementNode(n) == nil && !i.IsUnmatched(n)
+}
+
+// NumPlacementNodes returns the number of nodes for which IsPlacementNode is true.
 func (i *Image) NumPlacementNodes() (n int) {
 	for id := range i.Nodes {
-		if i.CheckPlacementNode(id) == nil {
+		if i.IsPlacementNode(id) {
 			n++
 		}
 	}

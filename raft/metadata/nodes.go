@@ -76,6 +76,9 @@ func (n *RegisterNode) apply(i *Image, _ *Result) *protocol.Error {
 	i.Nodes = maps.Clone(i.Nodes)
 	i.Nodes[node.ID] = &node
 	i.assignMetaReplica(&node)
+	if existing == nil || !maps.Equal(existing.Settings, node.Settings) {
+		i.resolveAllSettings()
+	}
 	return nil
 }
 
@@ -267,6 +270,7 @@ func (n *RemoveNode) apply(i *Image, _ *Result) *protocol.Error {
 	i.Nodes = maps.Clone(i.Nodes)
 	delete(i.Nodes, n.Node)
 	i.setNodeConfigs(n.Node, nil)
+	i.resolveAllSettings()
 	if !i.IsRetired(n.Node, node.Incarnation) {
 		i.retireIncarnation(n.Node, node.Incarnation)
 	}

@@ -136,13 +136,16 @@ func (l LocalConfig) maxBatchBytes() int64 {
 	return min(max(memshare.Batch.Of(l.Memory), batch.BaseMaxBytes), batch.MaxBytes)
 }
 
-// ExplicitSetting returns a broker setting's per-node, cluster-wide or static value, in that order
-// of precedence. It returns false if none is set.
+// ExplicitSetting returns a broker setting's dynamic per-node, dynamic cluster-wide, combined or
+// static value, in that order of precedence. It returns false if none is set.
 func (l LocalConfig) ExplicitSetting(i *Image, name string) (configdef.Value, bool) {
 	for _, node := range [...]NodeID{l.Node, DefaultNode} {
 		if v, ok := getParsed(i.nodeValues, node, configdef.Broker, i.NodeConfigs)[name]; ok {
 			return v, true
 		}
+	}
+	if v, ok := i.CombinedSetting(name); ok {
+		return v, true
 	}
 	v, ok := l.Static[name]
 	return v, ok
@@ -166,11 +169,7 @@ func (l LocalConfig) TopicSetting(i *Image, t *Topic, name string) configdef.Val
 	if c.Broker == "" {
 		return c.DefaultValue()
 	}
-
-	if _, set := l.ExplicitSetting(i, c.Broker); !set {
-		return l.legacyTimeSetting(i, c)
-	}
-	return l.Setting(i, c.Broker)
+	return l.resolve(i, configdef.Broker(c.Broker))
 }
 
 // legacyTimeSettings maps millisecond broker settings to Kafka's synonyms in other units, in order
@@ -183,15 +182,19 @@ var legacyTimeSettings = map[string][]struct {
 	"log.roll.ms":      {{"log.roll.hours", time.Hour}},
 }
 
-// legacyTimeSetting resolves c from legacyTimeSettings, falling back to the broker default.
-func (l LocalConfig) legacyTimeSetting(i *Image, c *configdef.Setting) configdef.Value {
-	for _, o := range legacyTimeSettings[c.Broker] {
+// resolve is like Setting, but also considers the synonyms in legacyTimeSettings.
+func (l LocalConfig) resolve(i *Image, s *configdef.Setting) configdef.Value {
+	if v, set := l.ExplicitSetting(i, s.Name); set {
+		return v
+	}
+
+	for _, o := range legacyTimeSettings[s.Name] {
 		if v, set := l.ExplicitSetting(i, o.name); set {
 			millis := v.Int() * o.unit.Milliseconds()
-			return c.IntValue(max(millis, -1)) // -1 means unlimited in every unit
+			return s.IntValue(max(millis, -1)) // -1 means unlimited in every unit
 		}
 	}
-	return l.Setting(i, c.Broker)
+	return s.DefaultValue()
 }
 
 // maxInternalSegmentBytes caps segment.bytes for the compaction of internal topics. A coordinator
@@ -234,9 +237,12 @@ func (i *Image) resolveTopicSettings(t *Topic) {
 	t.settings = i.local.topicSettings(i, t)
 }
 
-// resolveAllSettings recomputes all effective settings after a broker config change. Unaffected
-// topics retain their pointer identity.
+// resolveAllSettings recomputes all effective settings after a change of the broker configs or of
+// the registered settings. Unaffected topics retain their pointer identity.
 func (i *Image) resolveAllSettings() {
+	i.combined = i.combineSettings() // The topic settings below depend on it.
+	i.peerAuthorizer = i.combineAuthorizers()
+	i.differences = i.compareSettings()
 	i.broker = i.local.brokerSettings(i)
 	i.defaults = i.local.topicSettings(i, &Topic{})
 

@@ -70,9 +70,10 @@ func (i *Image) ValidatePlacement(placement [][]NodeID, replicas int) *protocol.
 }
 
 // NumEligibleNodes returns the number of nodes that can host replicas, including cordoned nodes.
+// It omits unmatched nodes, which must not raise the replication factor that new topics need.
 func (i *Image) NumEligibleNodes() (n int) {
 	for id := range i.Nodes {
-		if i.CheckNodeEligible(id) == nil {
+		if i.CheckNodeEligible(id) == nil && !i.IsUnmatched(id) {
 			n++
 		}
 	}

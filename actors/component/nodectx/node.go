@@ -72,6 +72,8 @@ type Node struct {
 	markPanicked func()
 	onPanic      func(error) // ReportFatal, or nil if panics propagate
 	tasks        taskGroup
+
+	sawNoAuthorizer atomic.Bool // see AdoptedAuthorizer
 }
 
 // New returns a Node with an empty metadata image and no running tasks.

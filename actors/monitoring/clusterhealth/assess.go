@@ -41,6 +41,7 @@ type Snapshot struct {
 	faults     faultIndex        // of the nodes and their reports; set by Assess
 
 	stalledLeaders map[storage.RaftGroupID]metadata.NodeID // set by Assess
+	eligibleNodes  int                                     // set by Assess
 }
 
 // SetEmptyDisks records the nodes that run without their data. Although connected, they count as
@@ -200,11 +201,13 @@ func (snap Snapshot) Assess() Cluster {
 	// The problems of partitions refer to the faults of the nodes, so they are assessed last.
 	snap.faults = indexFaults(slices.Clone(c.Problems))
 	snap.stalledLeaders = snap.findStalledLeaders()
+	snap.eligibleNodes = snap.Image.NumEligibleNodes()
 	snap.assessPartitions(&c)
 	c.Problems = append(c.Problems, snap.assessListeners()...)
 	c.Problems = append(c.Problems, assessRacks(snap.Image)...)
 	c.Problems = append(c.Problems, assessLeaderRacks(snap.Image)...)
 	c.Problems = append(c.Problems, assessPlacement(snap.Image)...)
+	c.Problems = append(c.Problems, assessSettings(snap.Image)...)
 
 	slices.SortStableFunc(c.Problems, func(a, b Problem) int {
 		return cmp.Compare(a.Kind.position(), b.Kind.position())
@@ -344,6 +347,9 @@ func (snap Snapshot) assessNode(n *metadata.Node, c *Cluster) Node {
 	if snap.Image.IsCordoned(n.ID) {
 		problem(Cordoned, "receives no new replicas (cordoned.log.dirs)")
 	}
+	if snap.Image.IsUnmatched(n.ID) {
+		problem(Cordoned, "receives no replicas until its cluster-wide settings match those of a member")
+	}
 	if n.State != metadata.Active {
 		problem(NotActive, "node state is %s", n.State)
 	}
@@ -408,7 +414,7 @@ func (snap Snapshot) assessPartition(part *metadata.Partition, c *Cluster) {
 		c.nodeOf(leader.Node).Leaders++
 	}
 
-	if voters := part.ReplicationFactor(); voters < part.TargetVoters && voters < snap.Image.NumEligibleNodes() {
+	if voters := part.ReplicationFactor(); voters < part.TargetVoters && voters < snap.eligibleNodes {
 		problem(TooFewReplicas, "has %d of %d desired replicas; the rest will be added automatically",
 			part.ReplicationFactor(), part.TargetVoters)
 	}

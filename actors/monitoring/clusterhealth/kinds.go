@@ -21,6 +21,7 @@ const (
 	NodeFenced        Kind = "node-fenced"
 	RejectingClients  Kind = "rejecting-clients"
 	StartupFileFailed Kind = "startup-file-rejected"
+	SettingsDiffer    Kind = "settings-differ"
 	DiskLow           Kind = "disk-low"
 	ReadFailing       Kind = "disk-read-failing"
 	LogCorrupt        Kind = "corrupt-log"
@@ -235,6 +236,13 @@ var kinds = []kindInfo{
 		cause: "a node serves clients, but cannot apply its startup file",
 		remedy: "correct the file, which the node rereads within 15 seconds, or restart with the reported " +
 			"--apply-allow; if the cluster differs from a correct file, run troupe apply -f FILE",
+	},
+	{
+		kind: SettingsDiffer, severity: Warning, label: "settings differ",
+		harmless: true,
+		cause:    "nodes were started with different values of cluster-wide settings",
+		remedy: "finish the rolling restart, or correct the configuration of the listed nodes and restart them; " +
+			"decommission a node that will not return",
 	},
 	{
 		kind: PoolNearlyFull, severity: Warning, label: "resource pool nearly full",

@@ -55,12 +55,12 @@ func ParseSuperUsers(s string) (all []Principal, err *protocol.Error) {
 // ReadSettings reads the authorizer settings. If enabled is false, no authorizer is configured and
 // all access is allowed.
 func ReadSettings(value func(name string) configdef.Value) (s Settings, enabled bool, err *protocol.Error) {
-	if value("authorizer.class.name").Text() == "" {
+	if value(configdef.AuthorizerClass).Text() == "" {
 		return Settings{}, false, nil
 	}
 
-	s.AllowEveryone = value("allow.everyone.if.no.acl.found").Bool()
-	s.SuperUsers, err = ParseSuperUsers(value("super.users").Text())
+	s.AllowEveryone = value(configdef.AllowEveryone).Bool()
+	s.SuperUsers, err = ParseSuperUsers(value(configdef.SuperUsers).Text())
 	return s, true, err
 }
 

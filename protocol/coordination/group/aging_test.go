@@ -29,7 +29,7 @@ func TestAgingOffsetsOfActiveGroup(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newScript()
-			s.config.Offsets.RetentionMS = retention
+			s.config.Offsets.RetentionMS = fixedMillis(retention)
 			s.coordinator = New(s.config, s.newID)
 			s.coordinator.Commit(s.now, newCommitRequest("", -1, c.committed, 0, 0), s.lookupTopic,
 				func(kmsg.Response) {})

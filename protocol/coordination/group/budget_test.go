@@ -83,7 +83,7 @@ func TestMemoryBudgetEnforced(t *testing.T) {
 	if code == 0 {
 		t.Error("join succeeded despite an exhausted budget")
 	}
-	s.advanceTime(2 * s.config.Offsets.RetentionMS)
+	s.advanceTime(2 * s.config.Offsets.RetentionMS())
 	s.coordinator.ApplyRetention(s.now)
 	s.flushWrites()
 	if b.available != 100_000 {

@@ -253,7 +253,7 @@ func TestRetentionDeletesIncrementally(t *testing.T) {
 		s.coordinator.Commit(s.now, r, s.lookupTopic, func(kmsg.Response) {})
 	}
 	s.flushWrites()
-	s.advanceTime(2 * s.config.Offsets.RetentionMS)
+	s.advanceTime(2 * s.config.Offsets.RetentionMS())
 	remaining := groups
 	for range groups {
 		more := s.coordinator.ApplyRetention(s.now)

@@ -324,7 +324,7 @@ func TestRejectedHeartbeatRenewsSession(t *testing.T) {
 func TestOffsetsOutliveTheLastMember(t *testing.T) {
 	for kind, join := range joinFuncs {
 		s := newScript()
-		s.config.Offsets.RetentionMS = 1000
+		s.config.Offsets.RetentionMS = fixedMillis(1000)
 		s.coordinator = New(s.config, s.newID)
 		s.coordinator.Commit(s.now, newCommitRequest("", -1, "t", 0, 0), s.lookupTopic, func(kmsg.Response) {})
 		join(s, "a", nil)

@@ -75,7 +75,7 @@ func TestMirroredOffsetIsRefreshedBeforeExpiry(t *testing.T) {
 	s := newScript()
 	s.mirrorOffset(t, 1, 5, nil)
 	s.mirrorOffset(t, 2, 5, nil)
-	s.now += s.config.Offsets.RetentionMS / 2
+	s.now += s.config.Offsets.RetentionMS() / 2
 	if s.mirrorOffset(t, 2, 5, nil); len(s.log) != 2 {
 		t.Errorf("got %d records, want the first commit and one refresh", len(s.log))
 	}

@@ -32,7 +32,7 @@ func TestClassicGroupInvariants(t *testing.T) {
 			assigned: map[string]string{},
 			offsets:  map[string]*ackedCommit{},
 		}
-		w.config.Offsets.RetentionMS = 30_000
+		w.config.Offsets.RetentionMS = fixedMillis(30_000)
 		w.config.Classic.InitialRebalanceDelayMS = rapid.SampledFrom([]int64{0, 1000}).Draw(t, "delay")
 		w.coordinator = New(w.config, w.newID)
 		for i := range 4 {
@@ -290,7 +290,7 @@ func (cm *classicModel) applyRetention() {
 	now := cm.now
 	cm.coordinator.AfterCommit("g", func(*kerr.Error) {
 		for _, c := range cm.offsets {
-			c.mayBeExpired = c.mayBeExpired || c.commitTime+cm.config.Offsets.RetentionMS < now
+			c.mayBeExpired = c.mayBeExpired || c.commitTime+cm.config.Offsets.RetentionMS() < now
 		}
 	})
 }

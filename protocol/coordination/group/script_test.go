@@ -103,7 +103,7 @@ func newScript() *script {
 		version:         1,
 		budget:          fakeBudget{available: largeBudget},
 	}
-	s.config.Offsets = offsets.Config{MaxMetadataBytes: 16, RetentionMS: 600_000, Budget: &s.budget}
+	s.config.Offsets = offsets.Config{MaxMetadataBytes: 16, RetentionMS: fixedMillis(600_000), Budget: &s.budget}
 	s.config.Classic = classic.Config{MinSessionTimeoutMS: 1000, MaxSessionTimeoutMS: 60_000, MaxSize: 100}
 	s.config.Consumer = consumer.Config{
 		SessionTimeoutMS: fixedSessionTimeout(45_000),
@@ -181,7 +181,7 @@ func (s *script) step(t *testing.T, d *datadriven.TestData) {
 	case "config":
 		s.config.Classic.InitialRebalanceDelayMS = a.number("delay", 0)
 		s.config.Classic.MaxSize = int(a.number("max-size", 100))
-		s.config.Offsets.RetentionMS = a.number("retention", 600_000)
+		s.config.Offsets.RetentionMS = fixedMillis(a.number("retention", 600_000))
 		s.config.Offsets.MaxMetadataBytes = int(a.number("metadata", 16))
 		s.config.Offsets.MaxWriteBytes = int(a.number("write", 0))
 		s.config.Consumer.MaxSize = s.config.Classic.MaxSize
@@ -461,3 +461,5 @@ func errorNamed(t *testing.T, message string) *kerr.Error {
 	}
 	return all[at]
 }
+
+func fixedMillis(ms int64) func() int64 { return func() int64 { return ms } }

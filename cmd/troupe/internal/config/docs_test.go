@@ -74,6 +74,7 @@ You can also use a Kafka ` + "`server.properties`" + ` file. [kafka-settings.md]
 			fmt.Fprintf(&b, "| `%s` | %s | %s |\n", c.Name, inlineCode(c.Default), describeBrokerSetting(c.Name, c.Doc))
 		}
 	}
+	writeClusterSettings(&b)
 	b.WriteString("\n" +
 		"## Topics\n" +
 		"Configure topics with CreateTopics and IncrementalAlterConfigs (`kafka-configs.sh`). " +
@@ -85,6 +86,31 @@ You can also use a Kafka ` + "`server.properties`" + ` file. [kafka-settings.md]
 			c.Name, inlineCode(c.Default), escapeCell(c.Doc), inlineCode(c.Broker))
 	}
 	return b.String()
+}
+
+func writeClusterSettings(b *strings.Builder) {
+	b.WriteString("\n" +
+		"## Cluster-wide settings\n" +
+		"Give these settings the same value on every node. The cluster " +
+		"[compares them](config-values.md#settings-that-differ-between-nodes).\n\n" +
+		"| While nodes differ | Settings |\n" +
+		"|---|---|\n")
+	for _, row := range []struct {
+		scope  configdef.Scope
+		effect string
+	}{
+		{configdef.ClusterLongest, "The largest limit applies"},
+		{configdef.ClusterUnanimous, "Only what all nodes permit applies"},
+		{configdef.ClusterWide, "Each node applies its own value, except for a missing authorizer"},
+	} {
+		var names []string
+		for _, s := range configdef.ClusterSettings {
+			if s.Scope == row.scope {
+				names = append(names, inlineCode(s.Name))
+			}
+		}
+		fmt.Fprintf(b, "| %s | %s |\n", row.effect, strings.Join(names, ", "))
+	}
 }
 
 // describeBrokerSetting returns doc, or a reference to the topic setting that has the same text.

@@ -306,7 +306,7 @@ var Settings = []Setting{
 	{Name: "socket.request.max.bytes", Group: "Kafka", Kafka: true, Doc: "Maximum request size in bytes."},
 	{Name: "authorizer.class.name", Group: "Kafka", Kafka: true,
 		Doc: "Set to org.apache.kafka.metadata.authorizer.StandardAuthorizer to enforce ACLs. If " +
-			"empty, all operations are allowed. Must be the same on every node."},
+			"empty on every node, all operations are allowed."},
 	{Name: "super.users", Group: "Kafka", Kafka: true,
 		Doc: "Semicolon-separated principals that bypass ACL checks, such as " +
 			"User:admin;User:CN=ops,O=acme. Applies only with an authorizer."},

@@ -15,7 +15,8 @@ import (
 // Config holds the limits common to all group types.
 type Config struct {
 	MaxMetadataBytes int // per committed offset
-	RetentionMS      int64
+	// RetentionMS returns the current retention of committed offsets. Nil means 0.
+	RetentionMS func() int64
 	// MaxWriteBytes limits the total record size of one request. Zero selects
 	// coordination.MaxWriteBytes.
 	MaxWriteBytes int
@@ -45,6 +46,10 @@ type Manager struct {
 
 // New returns a Manager without groups.
 func New(config Config, groupTypes GroupTypes) *Manager {
+	if config.RetentionMS == nil {
+		config.RetentionMS = func() int64 { return 0 }
+	}
+
 	mgr := &Manager{
 		config:     config,
 		memory:     coordination.NewAccount(config.Budget),

@@ -102,7 +102,7 @@ func (mgr *Manager) writeMirrored(now int64, m MirroredGroup) *kerr.Error {
 		if before.matchesTopicID(o.TopicID) {
 			next.loss = before.loss
 		}
-		if next.replaces(before, mgr.config.RetentionMS/mirrorRefreshDivisor) {
+		if next.replaces(before, mgr.config.RetentionMS()/mirrorRefreshDivisor) {
 			growth += g.offsetMemoryDelta(coordination.NoProducer, k, next)
 			records = append(records, offsetRecord(m.ID, k, next))
 		}

@@ -32,8 +32,9 @@ func (mgr *Manager) ApplyRetention(now int64) (more bool) {
 			continue
 		}
 
+		cutoff := now - mgr.config.RetentionMS()
 		keys := g.offsetKeys(func(k offsetKey, o committedOffset) bool {
-			return o.isExpired(now, now-mgr.config.RetentionMS, retentionStart(k.topic)) && !g.hasPendingOffset(k)
+			return o.isExpired(now, cutoff, retentionStart(k.topic)) && !g.hasPendingOffset(k)
 		})
 		records := g.offsetTombstones(keys)
 		expiresAllOffsets := len(keys) == len(g.offsets) && len(g.pendingOffsets) == 0

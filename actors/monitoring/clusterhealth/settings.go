@@ -1,0 +1,51 @@
+package clusterhealth
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/troupe-mq/troupe/protocol/configdef"
+	"github.com/troupe-mq/troupe/raft/metadata"
+)
+
+// assessSettings returns a problem for each cluster-wide setting that differs between nodes.
+func assessSettings(image *metadata.Image) (problems []Problem) {
+	for _, d := range image.SettingDifferences() {
+		reason := d.Setting.Name
+		if len(d.Synonyms) > 0 {
+			reason += " (or " + strings.Join(d.Synonyms, ", ") + ")"
+		}
+		reason += " differs: " + describeValues(d)
+
+		_, isOverridden := image.NodeConfigs[metadata.DefaultNode][d.Setting.Name]
+		switch {
+		case isOverridden:
+			reason += "; the dynamic default applies"
+		case d.Setting.Scope == configdef.ClusterLongest:
+			reason += "; the largest limit applies"
+		case d.Setting.Scope == configdef.ClusterUnanimous:
+			reason += "; only what all nodes permit is deleted"
+		}
+		problems = append(problems, Problem{Kind: SettingsDiffer, Node: -1, Reason: reason})
+	}
+	return problems
+}
+
+// describeValues lists the nodes of each value. It numbers the values that are not public, because
+// the status does not require the permission to read settings.
+func describeValues(d metadata.SettingDifference) string {
+	byFirstNode := func(a, b string) int { return cmp.Compare(d.Nodes[a][0], d.Nodes[b][0]) }
+
+	var groups []string
+	for at, text := range slices.SortedFunc(maps.Keys(d.Nodes), byFirstNode) {
+		shown := cmp.Or(text, "empty")
+		if text != "" && d.Setting.Visibility() != configdef.Public {
+			shown = fmt.Sprintf("value %d", at+1)
+		}
+		groups = append(groups, fmt.Sprintf("%s on nodes %v", shown, d.Nodes[text]))
+	}
+	return strings.Join(groups, ", ")
+}

@@ -1,0 +1,214 @@
+package metadata
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/troupe-mq/troupe/protocol"
+	"github.com/troupe-mq/troupe/protocol/configdef"
+)
+
+// Each node reads the cluster-wide settings from its own file, so they differ during a rolling
+// change and after a mistake. Nodes therefore register their values, and everything in this file is
+// derived from the registrations (ADR 25). A stopped node counts until it is removed, because its
+// value may be the intended one.
+//
+// No result of a command may depend on this file, because earlier builds ignore the values.
+
+// ClusterSettings returns the node's value for Node.Settings.
+func (l LocalConfig) ClusterSettings() map[string]string {
+	texts := make(map[string]string, len(configdef.ClusterSettings))
+	for _, s := range configdef.ClusterSettings {
+		texts[s.Name] = l.startupValue(s).ComparableText()
+	}
+	return texts
+}
+
+// startupValue returns the value of a broker setting according to the node's own configuration.
+func (l LocalConfig) startupValue(s *configdef.Setting) configdef.Value {
+	return l.resolve(&Image{}, s)
+}
+
+// combineSettings returns the values that replace the local node's startup values, because another
+// node would delete less. It returns nil if there are none.
+func (i *Image) combineSettings() (combined configdef.Values) {
+	for _, s := range configdef.ClusterSettings {
+		if s.Scope == configdef.ClusterWide {
+			continue
+		}
+
+		own := i.local.startupValue(s)
+		value := own
+		for _, n := range i.Nodes {
+			switch other, known := s.Stored(n.Settings); {
+			case !known:
+			case s.Scope == configdef.ClusterLongest:
+				value = value.Longer(other)
+			default:
+				value = value.Intersect(other)
+			}
+		}
+
+		if value.ComparableText() != own.ComparableText() {
+			if combined == nil {
+				combined = make(configdef.Values)
+			}
+			combined[s.Name] = value
+		}
+	}
+	return combined
+}
+
+// CombinedSetting returns the value that replaces the local node's startup value while the nodes
+// differ. It returns false if the node's own value applies. Dynamic values override both.
+func (i *Image) CombinedSetting(name string) (configdef.Value, bool) {
+	v, ok := i.combined[name]
+	return v, ok
+}
+
+// combineAuthorizers computes the result of PeerAuthorizer.
+func (i *Image) combineAuthorizers() (combined configdef.Values) {
+	if i.local.Static[configdef.AuthorizerClass].Text() != "" {
+		return nil
+	}
+
+	for id, n := range i.Nodes {
+		if id == i.local.Node || n.Settings[configdef.AuthorizerClass] == "" {
+			continue
+		}
+		if combined == nil {
+			combined = make(configdef.Values)
+		}
+
+		for _, name := range [...]string{configdef.AuthorizerClass, configdef.SuperUsers, configdef.AllowEveryone} {
+			s := configdef.Broker(name)
+			value, known := s.Stored(n.Settings)
+			if !known {
+				value = s.DefaultValue()
+			}
+			if previous, ok := combined[name]; ok {
+				value = value.Intersect(previous)
+			}
+			if own := i.local.Static[name]; own.Text() != "" {
+				value = own
+			}
+			combined[name] = value
+		}
+	}
+	return combined
+}
+
+// PeerAuthorizer returns the authorizer settings with which the local node can enforce the ACLs. It
+// returns nil if the node has its own authorizer, or no other node has one. An option that the node
+// does not set permits only what all nodes with an authorizer permit. The caller must not modify the
+// result.
+func (i *Image) PeerAuthorizer() configdef.Values { return i.peerAuthorizer }
+
+// IsAuthorizerDisabled reports whether all nodes are known to have no authorizer.
+func (i *Image) IsAuthorizerDisabled() bool {
+	for _, n := range i.Nodes {
+		if class, known := n.Settings[configdef.AuthorizerClass]; !known || class != "" {
+			return false
+		}
+	}
+	return len(i.Nodes) > 0 && len(i.UnregisteredInitialNodes()) == 0
+}
+
+// SettingDifference describes a cluster-wide setting whose registered values differ.
+type SettingDifference struct {
+	Setting *configdef.Setting
+	// Synonyms lists the settings in other units that can also supply the value.
+	Synonyms []string
+	// Nodes contains the sorted nodes by value. It omits those whose value is unknown.
+	Nodes map[string][]NodeID
+}
+
+// SettingDifferences returns the differences between the registered nodes, sorted by name. The caller
+// must not modify the result.
+func (i *Image) SettingDifferences() []SettingDifference { return i.differences }
+
+func (i *Image) compareSettings() (all []SettingDifference) {
+	ids := slices.Sorted(maps.Keys(i.Nodes))
+	for _, s := range configdef.ClusterSettings {
+		d := SettingDifference{Setting: s, Nodes: make(map[string][]NodeID)}
+		for _, id := range ids {
+			if text, known := i.Nodes[id].Settings[s.Name]; known {
+				d.Nodes[text] = append(d.Nodes[text], id)
+			}
+		}
+		if len(d.Nodes) < 2 {
+			continue
+		}
+
+		for _, synonym := range legacyTimeSettings[s.Name] {
+			d.Synonyms = append(d.Synonyms, synonym.name)
+		}
+		all = append(all, d)
+	}
+	return all
+}
+
+// IsUnmatched reports whether n is a new node whose cluster-wide settings match those of no member.
+// Such a node must receive no partition replicas. Members whose settings are unknown are ignored.
+func (i *Image) IsUnmatched(n NodeID) bool {
+	node := i.Nodes[n]
+	if len(i.differences) == 0 || node == nil || node.Settings == nil {
+		return false
+	}
+
+	// If n is established itself, it is its own match.
+	differsFromMember := false
+	for id, other := range i.Nodes {
+		if other.Settings == nil || !i.isEstablished(id) {
+			continue
+		}
+		if i.haveSameSettings(node, other) {
+			return false
+		}
+		differsFromMember = true
+	}
+	return differsFromMember
+}
+
+// CheckSettingsMatch returns an error if a manual assignment includes a node that IsUnmatched.
+func (i *Image) CheckSettingsMatch(placement ...[]NodeID) *protocol.Error {
+	nodes := slices.Concat(placement...)
+	slices.Sort(nodes)
+	for _, n := range slices.Compact(nodes) {
+		if i.IsUnmatched(n) {
+			return protocol.Errorf(kerr.InvalidReplicaAssignment, "node %d cannot accept replicas until its "+
+				"cluster-wide settings match those of a member: correct the differences in troupe cluster status", n)
+		}
+	}
+	return nil
+}
+
+// haveSameSettings reports whether the settings that both nodes have registered are equal.
+func (i *Image) haveSameSettings(a, b *Node) bool {
+	return !slices.ContainsFunc(i.differences, func(d SettingDifference) bool {
+		textA, isKnownA := a.Settings[d.Setting.Name]
+		textB, isKnownB := b.Settings[d.Setting.Name]
+		return isKnownA && isKnownB && textA != textB
+	})
+}
+
+// isEstablished reports whether n has bootstrapped the cluster or is assigned a partition replica.
+// Lost replicas count, so a replacement is established from its first start.
+func (i *Image) isEstablished(n NodeID) bool {
+	isOnNode := func(r Replica) bool { return r.Node == n }
+	hasBootstrapped := func(r Replica) bool { return isOnNode(r) && r.Bootstrap }
+	if i.Meta != nil && slices.ContainsFunc(i.Meta.Replicas, hasBootstrapped) {
+		return true
+	}
+
+	for _, t := range i.Topics {
+		for _, p := range t.Partitions {
+			if slices.ContainsFunc(p.Replicas, isOnNode) || slices.ContainsFunc(p.Leaving, isOnNode) {
+				return true
+			}
+		}
+	}
+	return false
+}

@@ -1,0 +1,176 @@
+package metadata
+
+import (
+	"testing"
+
+	"github.com/troupe-mq/troupe/protocol/configdef"
+)
+
+func localWith(t testing.TB, id NodeID, settings map[string]string) LocalConfig {
+	t.Helper()
+	static, err := configdef.ParseBroker(settings)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return LocalConfig{Node: id, Static: static}
+}
+
+// restartWith registers a node with the given startup settings.
+func (f *fixture) restartWith(id NodeID, settings map[string]string) *Image {
+	f.t.Helper()
+	c := registerCommand(id, initialIncarnation(id))
+	c.RegisterNode.Node.Settings = localWith(f.t, id, settings).ClusterSettings()
+	return f.mustApply(c)
+}
+
+// imageOn returns the image of a node that restores the fixture's snapshot.
+func (f *fixture) imageOn(id NodeID, settings map[string]string) *Image {
+	f.t.Helper()
+	m := NewMachineForNode(localWith(f.t, id, settings))
+	if err := m.Restore(f.m.Snapshot()); err != nil {
+		f.t.Fatal(err)
+	}
+	return m.Image()
+}
+
+func TestClusterSettingsLongestRetentionApplies(t *testing.T) {
+	const week = 604_800_000
+	unlimited := map[string]string{"log.retention.hours": "-1"}
+	h := newFixture(t, 3) // Its own node has the defaults.
+	expect := func(step string, want int64) {
+		t.Helper()
+		for source, i := range map[string]*Image{"applied": h.m.Image(), "restored": h.imageOn(1, nil)} {
+			if got := i.Topics["t"].Settings().Policy.RetentionMS; got != want {
+				t.Errorf("%s, %s image: got retention %d, want %d", step, source, got, want)
+			}
+		}
+	}
+	expect("unknown values", week)
+
+	h.restartWith(2, unlimited)
+	expect("one longer value", -1)
+
+	dynamic := &AlterConfigs{Node: new(DefaultNode), Set: map[string]*string{"log.retention.ms": new("5")}}
+	h.mustApply(Command{AlterConfigs: dynamic})
+	expect("dynamic default", 5)
+	h.mustApply(Command{AlterConfigs: &AlterConfigs{Node: new(DefaultNode), Replace: true}})
+
+	h.mustApply(registerCommand(2, initialIncarnation(2)))
+	expect("rollback of that node", week)
+
+	h.restartWith(3, unlimited)
+	h.mustApply(Command{ReplaceNode: &ReplaceNode{Node: 3}})
+	expect("lost node", -1)
+}
+
+func TestClusterSettingsOfRemovedNodeEnd(t *testing.T) {
+	h := newFixture(t, 3)
+	h.restartWith(1, nil)
+	h.restartWith(4, map[string]string{
+		"log.retention.ms": "-1", configdef.AuthorizerClass: configdef.StandardAuthorizer,
+	})
+	h.mustApply(Command{ReplaceNode: &ReplaceNode{Node: 4}})
+	h.mustApply(Command{DrainNode: &DrainNode{Node: 4}})
+
+	i := h.mustApply(Command{RemoveNode: &RemoveNode{Node: 4}})
+
+	if got := i.Topics["t"].Settings().Policy.RetentionMS; got == -1 {
+		t.Errorf("got retention %d, want the default", got)
+	}
+	if got := i.PeerAuthorizer(); got != nil {
+		t.Errorf("got authorizer %v, want none", got)
+	}
+	if got := i.SettingDifferences(); got != nil {
+		t.Errorf("got differences %v, want none", got)
+	}
+}
+
+func TestClusterSettingsCompareAcrossUnits(t *testing.T) {
+	h := newFixture(t, 3)
+	h.restartWith(1, nil)
+	h.restartWith(2, map[string]string{"log.retention.minutes": "10080"})
+
+	i := h.restartWith(3, map[string]string{"log.retention.ms": "604800000", "log.retention.hours": "1"})
+
+	if got := i.SettingDifferences(); got != nil {
+		t.Errorf("got differences %v, want none", got)
+	}
+}
+
+func TestPeerAuthorizerPermitsLeast(t *testing.T) {
+	withAuthorizer := func(superUsers, allowEveryone string) map[string]string {
+		return map[string]string{
+			configdef.AuthorizerClass: configdef.StandardAuthorizer,
+			configdef.SuperUsers:      superUsers,
+			configdef.AllowEveryone:   allowEveryone,
+		}
+	}
+	h := newFixture(t, 3)
+	h.restartWith(1, withAuthorizer("User:admin;User:rescue", "true"))
+	h.restartWith(2, withAuthorizer("User:admin", "false"))
+
+	for _, c := range []struct {
+		name                      string
+		own                       map[string]string
+		superUsers, allowEveryone string
+	}{
+		{"no options", nil, "User:admin", "false"},
+		{"own super user", map[string]string{configdef.SuperUsers: "User:me"}, "User:me", "false"},
+		{"own authorizer", withAuthorizer("", "false"), "", ""},
+	} {
+		got := h.imageOn(3, c.own).PeerAuthorizer()
+		if text := got[configdef.SuperUsers].Text(); text != c.superUsers {
+			t.Errorf("%s: got super users %q, want %q", c.name, text, c.superUsers)
+		}
+		if text := got[configdef.AllowEveryone].Text(); text != c.allowEveryone {
+			t.Errorf("%s: got %s %q, want %q", c.name, configdef.AllowEveryone, text, c.allowEveryone)
+		}
+	}
+}
+
+func TestAuthorizerIsDisabledOnlyIfAllNodesAreKnown(t *testing.T) {
+	h := &fixture{t: t, m: NewMachine()}
+	h.mustApply(Command{FormCluster: &FormCluster{
+		ClusterID: "c", InitialNodes: map[NodeID]uint64{1: initialIncarnation(1), 2: initialIncarnation(2)},
+	}})
+
+	if h.restartWith(1, nil).IsAuthorizerDisabled() {
+		t.Error("disabled before an initial member has registered")
+	}
+	if h.mustApply(registerCommand(2, initialIncarnation(2))).IsAuthorizerDisabled() {
+		t.Error("disabled although the settings of a node are unknown")
+	}
+	if !h.restartWith(2, nil).IsAuthorizerDisabled() {
+		t.Error("not disabled although no node has an authorizer")
+	}
+}
+
+func TestUnmatchedNodes(t *testing.T) {
+	longer := map[string]string{"log.retention.ms": "-1"}
+	h := newFixture(t, 3)
+	expect := func(step string, n NodeID, want bool) {
+		t.Helper()
+		if got := h.m.Image().IsUnmatched(n); got != want {
+			t.Errorf("%s: IsUnmatched(%d) = %t, want %t", step, n, got, want)
+		}
+	}
+
+	h.restartWith(4, longer)
+	h.restartWith(5, nil)
+	expect("unknown members", 4, false)
+
+	h.restartWith(1, nil)
+	h.restartWith(5, longer)
+	expect("only a new node matches", 4, true)
+	expect("member", 1, false)
+
+	// An earlier build accepts this command, so the state machine must accept it too.
+	h.mustApply(Command{CreateTopic: &CreateTopic{Name: "old", ID: TopicID{9}, Placement: [][]NodeID{{5}}}})
+	expect("a node with replicas matches", 4, false)
+
+	h.mustApply(Command{ReplaceNode: &ReplaceNode{Node: 2}})
+	replacement := registerCommand(2, 222)
+	replacement.RegisterNode.Node.Settings = localWith(t, 2, map[string]string{"num.partitions": "9"}).ClusterSettings()
+	h.mustApply(replacement)
+	expect("replacement", 2, false)
+}
