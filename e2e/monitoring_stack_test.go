@@ -339,6 +339,7 @@ func TestObserve(t *testing.T) {
 	var targets []string
 	var registry string
 	certFile, caFile := writePeerCertificates(t, dir)
+	c.Nodes[0].Args("--set", "compression.gzip.level=1") // a difference for TroupeSettingsDiffer
 	for _, n := range c.Nodes {
 		targets = append(targets, n.MetricsAddr())
 		registry = freeAddress(t)
