@@ -23,6 +23,10 @@ const goldenMessagesDir = "testdata/messages"
 // reserve the names.
 var removedRPCs = []string{"log-digests", "log-ranges"}
 
+// removedFields holds, by golden file name, the optional last field of a message that the previous
+// release tolerates to lack. The golden files reserve the names.
+var removedFields = map[string]string{"log-ends-response": `"Misses":[{"Offset":7,"Start":7}]`}
+
 // rpcMessages returns a zero value of every JSON request and response type, keyed by golden file
 // name.
 func rpcMessages(t *testing.T) map[string]reflect.Value {
@@ -105,7 +109,12 @@ func TestGoldenMessages(t *testing.T) {
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		v := all[name]
 		encoded := encodeFilled(t, v)
-		goldentest.CheckJSON(t, filepath.Join(goldenMessagesDir, name+".json"), encoded, *update)
+		reserved := string(encoded)
+		if field, ok := removedFields[name]; ok {
+			end := strings.LastIndexByte(reserved, '}')
+			reserved = reserved[:end] + "," + field + reserved[end:]
+		}
+		goldentest.CheckJSON(t, filepath.Join(goldenMessagesDir, name+".json"), []byte(reserved), *update)
 
 		decoded := reflect.New(v.Type())
 		if err := json.Unmarshal(encoded, decoded.Interface()); err != nil ||

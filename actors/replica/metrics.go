@@ -41,8 +41,9 @@ type Counters struct {
 	Compactions       uint64 `json:"Compactions"`   // log start advances
 	ConfigChanges     uint64 `json:"ConfigChanges"` // membership changes applied
 	Records           uint64 `json:"Records"`
-	Bytes             uint64 `json:"Bytes"`        // Records and Bytes count data committed as leader
-	FetchedBytes      uint64 `json:"FetchedBytes"` // returned to consumers
+	Bytes             uint64 `json:"Bytes"`            // Records and Bytes count data committed as leader
+	FetchedBytes      uint64 `json:"FetchedBytes"`     // returned to consumers
+	FetchesOfDeleted  uint64 `json:"FetchesOfDeleted"` // consumer fetches below the log start
 }
 
 // Plus returns the field-wise sum of c and d.
@@ -62,6 +63,7 @@ func (c Counters) Plus(d Counters) Counters {
 		Records:           c.Records + d.Records,
 		Bytes:             c.Bytes + d.Bytes,
 		FetchedBytes:      c.FetchedBytes + d.FetchedBytes,
+		FetchesOfDeleted:  c.FetchesOfDeleted + d.FetchesOfDeleted,
 	}
 }
 

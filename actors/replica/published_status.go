@@ -27,6 +27,7 @@ func (r *Ref) Status() Status {
 
 	s := p.status
 	s.Counts.FetchedBytes = r.fetched.Load()
+	s.Counts.FetchesOfDeleted = r.fetchesOfDeleted.Load()
 	s.Followers = slices.Clone(s.Followers)
 
 	for i, f := range s.Followers {

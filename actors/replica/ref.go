@@ -87,23 +87,24 @@ type Ref struct {
 	Replica       storage.ReplicaID
 	FinalCounters *FinalCounters
 
-	send          Mailbox
-	members       atomic.Pointer[Members]
-	fetched       atomic.Uint64 // bytes returned to consumers
-	membership    atomic.Pointer[Membership]
-	bytes         atomic.Int64
-	idle          atomic.Pointer[idleState]
-	lastIdle      *idleState // accessed only by StayedIdle
-	transferring  atomic.Bool
-	leaderLostAt  atomic.Int64 // see LeaderLostAt; Unix milliseconds
-	startDelay    atomic.Int32 // remaining ticks of Options.StartDelayTicks
-	permit        electionPermit
-	health        HealthSource
-	stalled       atomic.Bool
-	confirmed     atomic.Bool
-	committed     atomic.Uint64
-	followerReads followerReadTracker
-	published     publishedStatus
+	send             Mailbox
+	members          atomic.Pointer[Members]
+	fetched          atomic.Uint64 // bytes returned to consumers
+	fetchesOfDeleted atomic.Uint64 // consumer fetches below the log start
+	membership       atomic.Pointer[Membership]
+	bytes            atomic.Int64
+	idle             atomic.Pointer[idleState]
+	lastIdle         *idleState // accessed only by StayedIdle
+	transferring     atomic.Bool
+	leaderLostAt     atomic.Int64 // see LeaderLostAt; Unix milliseconds
+	startDelay       atomic.Int32 // remaining ticks of Options.StartDelayTicks
+	permit           electionPermit
+	health           HealthSource
+	stalled          atomic.Bool
+	confirmed        atomic.Bool
+	committed        atomic.Uint64
+	followerReads    followerReadTracker
+	published        publishedStatus
 	viewPublisher
 }
 
@@ -132,6 +133,9 @@ func (r *Ref) IsTransferringLeadership() bool { return r.transferring.Load() }
 
 // AddFetchedBytes counts bytes returned to consumers.
 func (r *Ref) AddFetchedBytes(bytes int) { r.fetched.Add(uint64(bytes)) }
+
+// CountFetchOfDeleted counts a consumer's fetch whose position is below the log start.
+func (r *Ref) CountFetchOfDeleted() { r.fetchesOfDeleted.Add(1) }
 
 // Membership returns the replica's published Raft membership. The result is read-only.
 func (r *Ref) Membership() *Membership { return r.membership.Load() }

@@ -250,6 +250,7 @@ func (a *Actor) overwriteStatus(s *Status) {
 
 	a.handler.fillStatus(s)
 	s.Counts.FetchedBytes = a.ref.fetched.Load()
+	s.Counts.FetchesOfDeleted = a.ref.fetchesOfDeleted.Load()
 	if a.status.Established {
 		s.InSync = len(a.replica.InSync())
 	}

@@ -125,6 +125,9 @@ type fetchProgress struct {
 
 func (r *FetchRequest) run(now int64, p *actor) {
 	view := p.target.Replica.View()
+	if p.delivery.Progress().Oldest < view.LogStart {
+		p.target.Replica.CountFetchOfDeleted()
+	}
 	p.delivery.Trim(view.LogStart)
 	p.traces.trim(view.LogStart)
 

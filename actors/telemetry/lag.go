@@ -28,7 +28,7 @@ var lagFamilies = []metricFamily{
 		"Total number of offsets that were deleted before the group committed them. Aggregation: sum.",
 		readConsumerLag(aggregateSum, func(l *node.PartitionLag) (float64, bool) { return float64(l.Loss.Offsets), true })},
 	{"troupe.group.last_loss_timestamp", gauge, "s", []string{"group", "topic"},
-		"Unix time at which the group last lost records, or 0. It does not advance while a group without members " +
+		"Unix time at which the group last lost records, or 0. It does not advance while an unassigned partition " +
 			"remains at the same offset. Aggregation: maximum.",
 		readConsumerLag(aggregateMax, func(l *node.PartitionLag) (float64, bool) {
 			return float64(l.Loss.Time / 1000), true

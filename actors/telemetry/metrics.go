@@ -28,6 +28,9 @@ var partitionFamilies = []metricFamily{
 	{"troupe.fetch.bytes", counter, "By", partitionLabels,
 		"Total size of the record batches returned to consumers, in bytes.",
 		readReplicaCounter(func(c replica.Counters) uint64 { return c.FetchedBytes })},
+	{"troupe.fetch.deleted", counter, "{fetch}", partitionLabels,
+		"Total number of fetches at an offset that had been deleted, whose consumers may have lost records.",
+		readReplicaCounter(func(c replica.Counters) uint64 { return c.FetchesOfDeleted })},
 	{"troupe.partition.high_watermark", gauge, "{offset}", partitionLabels,
 		"High watermark: the offset after this replica's last committed record. Aggregation: sum.",
 		readPerReplica(aggregateSum, func(r *node.ReplicaStats) (float64, bool) {

@@ -233,6 +233,13 @@ groups:
         annotations:
           summary: 'Records of {{ $labels.topic }} were deleted before group {{ $labels.group }} committed them.'
           runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupeconsumerlostrecords
+      # A fetch names no group, and a consumer that resets its position immediately leaves no other trace.
+      - alert: TroupeDeletedRecordsFetched
+        expr: sum by (cluster_id, topic) (increase(troupe_fetch_deleted_total[1h])) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: 'A consumer fetched records of {{ $labels.topic }} that had been deleted.'
+          runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupedeletedrecordsfetched
       - alert: TroupeConsumerNearRetention
         expr: >-
           max by (cluster_id, group, topic) (last_over_time(troupe_group_retention_used_percent[1m])) >= 80

@@ -167,6 +167,21 @@ tests:
               runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupeconsumerlostrecords
       - {alertname: TroupeConsumerNearRetention, eval_time: 77m}
       - {alertname: TroupeConsumerLostRecords, eval_time: 131m}
+  # A failed fetch alerts for its topic, for an hour.
+  - interval: 1m
+    input_series:
+      - series: troupe_fetch_deleted_total{cluster_id="bad", topic="t"}
+        values: 0x9 1x70
+    alert_rule_test:
+      - {alertname: TroupeDeletedRecordsFetched, eval_time: 5m}
+      - alertname: TroupeDeletedRecordsFetched
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: {severity: warning, cluster_id: bad, topic: t}
+            exp_annotations:
+              summary: A consumer fetched records of t that had been deleted.
+              runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupedeletedrecordsfetched
+      - {alertname: TroupeDeletedRecordsFetched, eval_time: 75m}
   # Without members, only a large or growing backlog is an outage.
   - interval: 1m
     input_series:

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/troupe-mq/troupe/actors/broker/hooks"
 	"github.com/troupe-mq/troupe/actors/client/adminclient"
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
 	"github.com/troupe-mq/troupe/cmd/troupe/cli/groups"
@@ -71,13 +72,7 @@ func TestGroupLossSurvivesResumeAndFailover(t *testing.T) {
 		t.Fatal(err, deleted.Error())
 	}
 	s.awaitEvent(`group.records_lost.*billing.*orders.*offsets\W+7`)
-	polltest.Eventually(t, "the loss is stored", func(ctx context.Context) error {
-		g := &adminclient.Group{Name: "billing"}
-		if err := admin.LoadCommittedAndLosses(ctx, g); err != nil || len(g.Losses) == 0 {
-			return fmt.Errorf("got no loss: %v", err)
-		}
-		return nil
-	})
+	s.awaitStoredLoss("billing", 7)
 
 	s.checkCommands(expect{line: "consume orders -g billing -n 2"})
 	coordinator := admin.FindGroupCoordinators(t.Context(), "billing")["billing"].NodeID
@@ -90,24 +85,51 @@ func TestGroupLossSurvivesResumeAndFailover(t *testing.T) {
 	s.awaitOutput(expect{line: explain, out: "lost 7 offsets in total it has resumed"})
 }
 
-// A consumer that resets its position and commits immediately is never sampled below the log start.
-func TestGroupLossOfRunningConsumer(t *testing.T) {
-	s := shell{t: t, cluster: inprocess.Start(t, troupetest.Nodes(1), troupetest.Topic("orders", 1))}
+// Partitions without a commit and share groups lose the offsets that their lag counted. The count
+// outlives the members and the coordinator.
+func TestGroupLossWithoutCommit(t *testing.T) {
+	s := shell{t: t, cluster: inprocess.Start(t, troupetest.Nodes(1), troupetest.Topic("orders", 2))}
+	records := strings.Repeat("record\n", 10)
 	s.checkCommands(
-		expect{line: "topic alter orders --set retention.bytes=100 --yes"},
-		expect{line: "produce orders --compression none", in: strings.Repeat("record\n", 10)},
-		expect{line: "group reset billing --to 1 --topic orders --yes"},
+		expect{line: "produce orders --partition 0", in: records},
+		expect{line: "produce orders --partition 1", in: records},
+		expect{line: "group reset billing --to 3 --topic orders:0 --yes"},
 	)
-	s.awaitEvent(`group.records_at_risk.*billing`) // The offset has been sampled.
+	initShareOffsets(s, "crew", "orders")
+	member := s.client(kgo.ConsumerGroup("billing"), kgo.ConsumeTopics("orders"), kgo.DisableAutoCommit(),
+		kgo.SessionTimeout(30*time.Minute))
+	pollOne(t, member)
 
-	if _, err := kadm.NewClient(s.client()).DeleteRecords(t.Context(), ordersAt(8)); err != nil {
-		t.Fatal(err)
+	polltest.Eventually(t, "both groups are sampled in both partitions", func(ctx context.Context) error {
+		s.cluster.AdvanceTime(10 * time.Second)
+		sampled := hooks.Node(s.cluster.Broker(1)).Observe(ctx).Groups
+		if len(sampled) != 2 || len(sampled[0].Lags) != 2 || len(sampled[1].Lags) != 2 {
+			return fmt.Errorf("got %+v", sampled)
+		}
+		return nil
+	})
+
+	s.checkCommands(expect{line: "topic trim orders --to 10 --yes"})
+	s.awaitStoredLoss("billing", 17)
+	s.awaitStoredLoss("crew", 20)
+	member.Close()
+	s.cluster.Stop(1)
+	s.cluster.Restart(1)
+
+	s.checkCommands(
+		expect{line: "group describe billing", out: "orders 0 3 10 0 0 7 - orders 1 - 10 0 0 10"},
+		expect{line: "group reset crew --to start --yes"},
+		expect{line: "group describe crew", out: "orders 0 10 10 0 0 10 - orders 1 10 10 0 0 10"},
+	)
+	admin := kadm.NewClient(s.client())
+	if fetched, err := admin.FetchOffsets(t.Context(), "billing"); err != nil || len(fetched["orders"]) != 1 {
+		t.Errorf("got the offsets %v and error %v, want only the committed partition", fetched, err)
 	}
-	member := s.client(kgo.ConsumerGroup("billing"), kgo.ConsumeTopics("orders"), kgo.DisableAutoCommit())
-	if err := member.CommitRecords(t.Context(), pollOne(t, member)); err != nil {
-		t.Fatal(err)
+
+	for _, group := range []string{"billing", "crew"} {
+		s.checkCommands(expect{line: "group offset-delete " + group + " --topic orders --yes"})
+		s.awaitStoredLoss(group, 0)
 	}
-	s.awaitEvent(`group.records_lost.*billing.*offsets\W+7`)
 }
 
 func pollOne(t *testing.T, member *kgo.Client) *kgo.Record {

@@ -36,6 +36,10 @@ type Partition struct {
 // Position returns the first offset that the group may still have to process.
 func (p Partition) Position() int64 { return max(p.Committed, p.Start) }
 
+// IsBeyondEnd reports whether the committed offset exceeds the high watermark, which must have been
+// read later. The lag is then 0 although the group may not have processed any record.
+func (p Partition) IsBeyondEnd() bool { return p.End >= 0 && p.Committed > p.End }
+
 // OffsetLag returns the offset lag, or Unknown. It is an upper bound while NeedsSearch(false) is true.
 func (p Partition) OffsetLag() int64 {
 	switch {

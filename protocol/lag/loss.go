@@ -7,63 +7,86 @@ import "time"
 type Loss struct {
 	Offsets   int64 `json:"Offsets"`
 	CountedTo int64 `json:"CountedTo"` // deleted offsets below it are counted, or held no pending record
-	Committed int64 `json:"Committed"` // the group's committed offset at Time
-	// Time is the time of the latest loss in Unix milliseconds. It does not advance while a group
-	// without members remains at the same offset, so an abandoned group is reported only once.
+	Committed int64 `json:"Committed"` // the group's committed offset at the latest loss
+	// Time is the time of the latest loss in Unix milliseconds, for alerts. It does not advance
+	// while an unassigned partition remains at the same offset, so an abandoned partition is reported
+	// only once. It is 0 if the consumers may have started after all lost offsets.
 	Time int64 `json:"Time"`
+	// ResumedAt is the first commit after the latest loss, or 0. Consumers that reset their position
+	// to the log end have skipped the offsets from CountedTo up to it.
+	ResumedAt int64 `json:"ResumedAt,omitzero"`
+}
+
+// AfterCommit returns l for a consumer's commit that replaces the offset previous.
+func (l Loss) AfterCommit(previous, offset int64) Loss {
+	if l.Offsets > 0 && l.ResumedAt == 0 && previous < l.CountedTo && offset >= l.CountedTo {
+		l.ResumedAt = offset
+	}
+	return l
+}
+
+// AfterReset returns l for an operator's choice of the offset, which skips nothing by accident.
+func (l Loss) AfterReset() Loss {
+	if l.Offsets > 0 {
+		l.ResumedAt = l.CountedTo
+	}
+	return l
 }
 
 // MaxMarkers is the largest gap between offsets that is attributed to transaction markers if its
 // contents are unknown. Many clients never commit past trailing markers.
 const MaxMarkers = 16
 
-// Deleted returns the number of deleted offsets after the committed offset that Loss does not
+// Deleted returns the number of deleted offsets after the group's position that Loss does not
 // include yet.
 func (p Partition) Deleted() int64 {
-	gap := p.Start - max(p.Committed, p.Loss.CountedTo)
+	gap := p.Start - max(p.Committed+p.Completed, p.Loss.CountedTo)
 	mayBeOnlyMarkers := gap <= MaxMarkers && p.OffsetLag() <= 0
-	if p.Committed < 0 || gap <= 0 || mayBeOnlyMarkers {
+	if !p.hasLossPosition() || gap <= 0 || mayBeOnlyMarkers || p.isOnlyCommittedDeleted() {
 		return 0
 	}
 	return gap
 }
 
+// hasLossPosition reports whether p determines the offset from which deleted offsets count. Without
+// a commit, only a LossTracker knows the position before the first loss.
+func (p Partition) hasLossPosition() bool { return p.Committed >= 0 || p.Loss.Offsets > 0 }
+
+// isOnlyCommittedDeleted reports whether the log starts directly after the committed offset. That
+// is no evidence of a loss, because some clients commit the last offset that they have processed.
+func (p Partition) isOnlyCommittedDeleted() bool { return p.Start == p.Committed+1 }
+
 // Lost returns the number of offsets that were deleted before the group committed them.
 func (p Partition) Lost() int64 { return p.Loss.Offsets + p.Deleted() }
-
-// Miss is a fetch that failed because Offset was below the log start offset Start.
-type Miss struct {
-	Offset int64 `json:"Offset"`
-	Start  int64 `json:"Start"`
-}
 
 // LossSample is the input of a LossTracker.
 type LossSample struct {
 	Partition
-	Time       time.Time
-	HasMembers bool
-	Misses     []Miss // recent misses of all consumers of the partition, oldest first
+	Time     time.Time
+	Assigned bool // the partition is assigned to a member
+	Share    bool // Committed is a share group's start offset, which is never a processed offset
 	// InitialStart is the first offset of a partition that was recreated after its log was lost. The
 	// gap before it is not a number of records.
 	InitialStart int64
 }
 
-// lossConfirmation is the time for which a committed offset must remain below the log start. Until
-// then, the consumer may have fetched the records and be about to commit them. It exceeds the
-// default auto.commit.interval.ms.
+// lossConfirmation is the time for which a position must remain below the log start. Until then,
+// the consumer may have fetched the records and be about to commit them. It exceeds the default
+// auto.commit.interval.ms.
 const lossConfirmation = 8 * time.Second
 
 // LossTracker derives the Loss of one group and partition from periodic samples. The zero value is
 // ready to use.
 //
-// A stopped consumer leaves its offset below the log start. A running consumer can reset its
-// position and commit between two samples, so its loss shows only as a Miss that the commit
-// crosses.
+// Like the lag, it counts from the committed offset or, without one, from the log start in its first
+// sample. It cannot see the loss of a consumer that resets its position and commits between two
+// samples. A fetch names no group, so the nodes count those failures by topic.
 type LossTracker struct {
 	Loss Loss
 
 	committed   int64 // in the previous sample
 	pendingFrom int64 // the offsets from committed up to it hold no pending record
+	neededFrom  int64 // the consumers need the offsets from it under every auto.offset.reset
 	deletedAt   int64 // Unix milliseconds since which pendingFrom is below the log start, or 0
 	sampled     bool
 	wasRetained bool // pendingFrom was seen within the log
@@ -72,77 +95,76 @@ type LossTracker struct {
 // Update processes a sample and returns the number of newly lost offsets. The caller must store
 // t.Loss if it differs from s.Loss.
 func (t *LossTracker) Update(s LossSample) (lost int64) {
-	if s.Committed < 0 {
-		*t = LossTracker{}
-		return 0
-	}
 	if s.Loss.CountedTo >= t.Loss.CountedTo {
 		t.Loss = s.Loss
 	}
-	before := t.Loss.Offsets
+	s.Loss = t.Loss
 
 	if !t.sampled || s.Committed != t.committed {
-		t.countMisses(s)
 		*t = LossTracker{Loss: t.Loss, committed: s.Committed, pendingFrom: s.Committed, sampled: true}
-	}
-	t.countDeleted(s)
-	return t.Loss.Offsets - before
-}
-
-// countMisses counts the deleted ranges that the group has crossed since the previous sample.
-func (t *LossTracker) countMisses(s LossSample) {
-	for _, m := range s.Misses {
-		if t.sampled && t.committed <= m.Offset && m.Start <= s.Committed {
-			t.count(s, max(m.Offset, t.pendingFrom), m.Start)
+		if s.Committed < 0 {
+			t.neededFrom = s.End
 		}
 	}
-}
 
-// countDeleted counts the offsets between an unchanged committed offset and the log start.
-func (t *LossTracker) countDeleted(s LossSample) {
-	t.pendingFrom = max(t.pendingFrom, s.InitialStart)
-	if !t.wasRetained && s.Deleted() == 0 {
-		t.pendingFrom = max(t.pendingFrom, s.Start)
-	}
-
+	t.passProcessed(s)
 	if t.pendingFrom >= s.Start {
-		t.wasRetained = true
-		switch s.Next.Outcome {
-		case Found:
-			t.pendingFrom = max(t.pendingFrom, s.Next.Offset)
-		case NoRecord:
-			t.pendingFrom = max(t.pendingFrom, s.End)
-		case NotSearched:
-		}
-
-		// Clients and later coordinators cannot read the deleted offsets to see that they were harmless.
-		if s.Committed < s.Start {
-			t.Loss.CountedTo = max(t.Loss.CountedTo, s.Start)
-		}
-		return
+		t.passHarmless(s)
+		return 0
 	}
 
 	now := s.Time.UnixMilli()
 	if t.deletedAt == 0 {
 		t.deletedAt = now
 	}
-	if now-t.deletedAt >= lossConfirmation.Milliseconds() {
-		t.count(s, t.pendingFrom, s.Start)
+	if now-t.deletedAt < lossConfirmation.Milliseconds() {
+		return 0
+	}
+	return t.count(s)
+}
+
+// passProcessed advances pendingFrom past the offsets whose deletion is no evidence of a loss.
+func (t *LossTracker) passProcessed(s LossSample) {
+	t.pendingFrom = max(t.pendingFrom, s.InitialStart, s.Committed+s.Completed)
+
+	mayBeProcessed := !s.Share && s.Committed >= 0 && s.isOnlyCommittedDeleted()
+	if mayBeProcessed || (!t.wasRetained && s.Deleted() == 0) {
+		t.pendingFrom = max(t.pendingFrom, s.Start)
 	}
 }
 
-// count adds the offsets [from, to) to the loss, except those that it already covers.
-func (t *LossTracker) count(s LossSample, from, to int64) {
-	from = max(from, t.Loss.CountedTo)
-	if from >= to {
-		return
+// passHarmless advances pendingFrom, which must be within the log, to the first pending record.
+func (t *LossTracker) passHarmless(s LossSample) {
+	t.wasRetained = true
+	switch s.Next.Outcome {
+	case Found:
+		t.pendingFrom = max(t.pendingFrom, s.Next.Offset)
+	case NoRecord:
+		t.pendingFrom = max(t.pendingFrom, s.End)
+	case NotSearched:
 	}
 
-	isNewLoss := t.Loss.Offsets == 0 || t.Loss.Committed != t.committed
-	if isNewLoss || s.HasMembers {
+	// Clients and later coordinators cannot read the deleted offsets to see that they were harmless.
+	if s.hasLossPosition() && s.Committed < s.Start {
+		t.Loss.CountedTo = max(t.Loss.CountedTo, s.Start)
+	}
+}
+
+// count adds the offsets from pendingFrom to the log start to the loss, except those that it already
+// covers, and returns their number.
+func (t *LossTracker) count(s LossSample) (lost int64) {
+	lost = s.Start - max(t.pendingFrom, t.Loss.CountedTo)
+	if lost <= 0 {
+		return 0
+	}
+
+	isNewLoss := t.Loss.Time == 0 || t.Loss.Committed != t.committed
+	if s.Start > t.neededFrom && (isNewLoss || s.Assigned) {
 		t.Loss.Time = s.Time.UnixMilli()
 	}
-	t.Loss.Offsets += to - from
-	t.Loss.CountedTo = to
+	t.Loss.Offsets += lost
+	t.Loss.CountedTo = s.Start
 	t.Loss.Committed = t.committed
+	t.Loss.ResumedAt = 0
+	return lost
 }

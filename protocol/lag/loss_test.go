@@ -6,10 +6,11 @@ import (
 )
 
 func TestLossTracker(t *testing.T) {
-	at := func(committed, start, end int64, misses ...Miss) LossSample {
-		return LossSample{Partition: Partition{Committed: committed, Start: start, End: end}, Misses: misses}
+	at := func(committed, start, end int64) LossSample {
+		return LossSample{Partition: Partition{Committed: committed, Start: start, End: end}}
 	}
-	withMembers := func(s LossSample) LossSample { s.HasMembers = true; return s }
+	assigned := func(s LossSample) LossSample { s.Assigned = true; return s }
+	share := func(s LossSample, completed int64) LossSample { s.Share, s.Completed = true, completed; return s }
 	drained := func(s LossSample) LossSample { s.Next.Outcome = NoRecord; return s }
 	recreated := func(s LossSample) LossSample { s.InitialStart = s.Start; return s }
 
@@ -17,20 +18,25 @@ func TestLossTracker(t *testing.T) {
 		samples    []LossSample // ten seconds apart
 		lost, last int64        // last is the number of the sample at Loss.Time, from 1
 	}{
-		"stopped and resumed": {[]LossSample{at(1, 0, 9), at(1, 7, 9), at(1, 7, 9), at(9, 7, 9)}, 6, 3},
-		"abandoned":           {[]LossSample{at(1, 7, 9), at(1, 7, 9), at(1, 17, 19)}, 16, 2},
-		"hung":                {[]LossSample{at(1, 7, 9), at(1, 7, 9), withMembers(at(1, 17, 19))}, 16, 3},
-		"second loss":         {[]LossSample{at(1, 7, 9), at(1, 7, 9), at(9, 11, 19), at(9, 11, 19)}, 8, 4},
-		"reset between samples": {
-			[]LossSample{at(1, 0, 9), at(9, 7, 9, Miss{3, 7}), at(19, 7, 19, Miss{3, 7})}, 4, 2,
+		"stopped and resumed":   {[]LossSample{at(1, 0, 9), at(1, 7, 9), at(1, 7, 9), at(9, 7, 9)}, 6, 3},
+		"abandoned":             {[]LossSample{at(1, 7, 9), at(1, 7, 9), at(1, 17, 19)}, 16, 2},
+		"hung":                  {[]LossSample{at(1, 7, 9), at(1, 7, 9), assigned(at(1, 17, 19))}, 16, 3},
+		"second loss":           {[]LossSample{at(1, 7, 9), at(1, 7, 9), at(9, 11, 19), at(9, 11, 19)}, 8, 4},
+		"reset between samples": {[]LossSample{at(1, 0, 9), at(9, 7, 9), at(19, 7, 19)}, 0, 0},
+		"last processed offset": {[]LossSample{at(8, 0, 9), at(8, 9, 9), at(8, 9, 10), at(8, 9, 10)}, 0, 0},
+		"one record of a share group": {
+			[]LossSample{share(at(8, 0, 9), 0), share(at(8, 9, 9), 0), share(at(8, 9, 9), 0)}, 1, 3,
 		},
-		"miss after the count":      {[]LossSample{at(1, 7, 9), at(1, 7, 9), at(9, 7, 9, Miss{1, 7})}, 6, 2},
-		"miss of another consumer":  {[]LossSample{at(8, 0, 9), at(9, 7, 9, Miss{3, 7})}, 0, 0},
+		"completed records": {
+			[]LossSample{share(at(1, 0, 9), 3), share(at(1, 9, 9), 3), share(at(1, 9, 9), 3)}, 5, 3,
+		},
+		"no commit, older records":  {[]LossSample{at(-1, 2, 9), at(-1, 7, 9), at(-1, 7, 9)}, 5, 0},
+		"no commit, newer records":  {[]LossSample{at(-1, 2, 4), at(-1, 7, 9), at(-1, 7, 9), at(9, 7, 9)}, 5, 3},
+		"no commit, deleted before": {[]LossSample{at(-1, 7, 9), at(-1, 7, 9), at(-1, 7, 9)}, 0, 0},
 		"fetched before deletion":   {[]LossSample{at(1, 0, 9), at(1, 9, 9), at(9, 9, 9)}, 0, 0},
 		"few records, then empty":   {[]LossSample{at(1, 0, 1), at(1, 3, 3), at(1, 3, 3)}, 2, 3},
 		"trailing marker":           {[]LossSample{drained(at(1, 0, 2)), at(1, 2, 2), at(1, 2, 5), at(1, 2, 5)}, 0, 0},
 		"marker before a failover":  {[]LossSample{at(1, 2, 2), at(1, 2, 5), at(1, 2, 5)}, 0, 0},
-		"no committed offset":       {[]LossSample{at(-1, 0, 9), at(-1, 7, 9), at(-1, 7, 9)}, 0, 0},
 		"recreated with a long gap": {[]LossSample{recreated(at(1, 1e9, 1e9+1)), recreated(at(1, 1e9, 1e9+1))}, 0, 0},
 	} {
 		var tracker LossTracker

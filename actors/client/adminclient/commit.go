@@ -20,12 +20,15 @@ var errMissingFromResponse = errors.New("the broker's response omits this partit
 // It replaces kadm's method, which looks up the topic IDs in every call and reports a failed lookup
 // as UNKNOWN_TOPIC_OR_PARTITION.
 func (cl Client) CommitOffsets(ctx context.Context, group string, offsets kadm.Offsets) (kadm.OffsetResponses, error) {
-	return cl.commitOffsets(ctx, group, offsets, nil)
+	header := kmsg.NewOffsetCommitRequest()
+	header.Group = group
+	return cl.commitOffsets(ctx, header, offsets, nil)
 }
 
-// commitOffsets is like CommitOffsets, but takes the topic IDs from topics unless that is nil.
+// commitOffsets is like CommitOffsets, but takes the request without its topics from header, and
+// the topic IDs from topics unless that is nil.
 func (cl Client) commitOffsets(
-	ctx context.Context, group string, offsets kadm.Offsets, topics kadm.TopicDetails,
+	ctx context.Context, header kmsg.OffsetCommitRequest, offsets kadm.Offsets, topics kadm.TopicDetails,
 ) (kadm.OffsetResponses, error) {
 	if len(offsets) == 0 {
 		return nil, nil // kadm would list all topics.
@@ -39,7 +42,7 @@ func (cl Client) commitOffsets(
 				return nil, err
 			}
 		}
-		return cl.sendCommit(ctx, group, offsets, topics)
+		return cl.sendCommit(ctx, header, offsets, topics)
 	})
 }
 
@@ -49,12 +52,10 @@ func isNetworkError(err error) bool {
 
 // sendCommit sends one OffsetCommit request, which identifies topics by ID since version 10.
 func (cl Client) sendCommit(
-	ctx context.Context, group string, offsets kadm.Offsets, topics kadm.TopicDetails,
+	ctx context.Context, request kmsg.OffsetCommitRequest, offsets kadm.Offsets, topics kadm.TopicDetails,
 ) (kadm.OffsetResponses, error) {
 	results := kadm.OffsetResponses{}
 	names := map[kadm.TopicID]string{}
-	request := kmsg.NewPtrOffsetCommitRequest()
-	request.Group = group
 	for name, partitions := range offsets {
 		topic, found := topics[name]
 		if !found {

@@ -19,7 +19,8 @@ import (
 // PartitionLag is a group's position and lag in one partition.
 type PartitionLag struct {
 	Progress
-	Lag lag.Partition
+	Lag     lag.Partition
+	Skipped bool // `group skip` set the offset, and no consumer has committed a later one
 }
 
 // Topics returns the sorted topics in which the groups have committed offsets or assignments.
@@ -49,7 +50,8 @@ func (b Bounds) Lookup(topic string, partition int32) (start, end int64) {
 // The caller must complete the result with ResolveLag.
 func (g *Group) Lags(bounds func(topic string, partition int32) (start, end int64)) (all []PartitionLag) {
 	for _, p := range g.Progress() {
-		l := lag.Partition{Committed: p.Committed, Loss: g.lossOf(p.Topic, p.Partition)}
+		stored := g.lossOf(p.Topic, p.Partition)
+		l := lag.Partition{Committed: p.Committed, Loss: stored.Loss}
 		l.Start, l.End = bounds(p.Topic, p.Partition)
 
 		share, isShare := g.ShareOffsets[p.Topic][p.Partition]
@@ -59,7 +61,7 @@ func (g *Group) Lags(bounds func(topic string, partition int32) (start, end int6
 		case isShare && p.Committed >= 0 && share.Lag >= 0:
 			l.Completed = max(l.End-p.Committed-share.Lag, 0) // The protocol reports only the difference.
 		}
-		all = append(all, PartitionLag{Progress: p, Lag: l})
+		all = append(all, PartitionLag{Progress: p, Lag: l, Skipped: stored.Skipped})
 	}
 	return all
 }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -99,7 +100,8 @@ func (cl Client) requestPending(
 	return all
 }
 
-// LoadCommittedAndLosses is like LoadCommitted, and also sets Losses. Kafka reports none.
+// LoadCommittedAndLosses is like LoadCommitted, and also sets Losses. Kafka reports none. A
+// partition with a loss but without a commit has the Committed offset -1.
 func (cl Client) LoadCommittedAndLosses(ctx context.Context, all ...*Group) error {
 	err := cl.LoadCommitted(ctx, all...)
 	_, lossErr := withCoordinatorRetry(ctx, cl, func(ctx context.Context, all []*Group) (struct{}, error) {
@@ -113,7 +115,7 @@ func (cl Client) loadLosses(ctx context.Context, all []*Group) (first error) {
 	byName := map[string][]*Group{}
 	request := kmsg.NewPtrOffsetFetchRequest()
 	for _, g := range all {
-		if g.Err != nil || g.CommittedErr != nil || g.Type == ShareGroup {
+		if g.Err != nil || g.CommittedErr != nil {
 			continue
 		}
 		byName[g.Name] = append(byName[g.Name], g)
@@ -136,13 +138,17 @@ func (cl Client) loadLosses(ctx context.Context, all []*Group) (first error) {
 		}
 
 		for _, fetched := range response.Groups {
+			if fetched.ErrorCode == kerr.GroupIDNotFound.Code {
+				continue // Kafka has no offsets for a share group.
+			}
+
 			var losses []offsets.PartitionOffset
 			err := kerr.ErrorForCode(fetched.ErrorCode)
 			if tag, found := clusterinfo.FindLagTag(&fetched.UnknownTags); found {
 				err = cmp.Or(err, json.Unmarshal(tag, &losses))
 			}
 			for _, g := range byName[fetched.Group] {
-				g.Losses = losses
+				g.setLosses(losses)
 			}
 			first = cmp.Or(first, err)
 		}
@@ -150,13 +156,24 @@ func (cl Client) loadLosses(ctx context.Context, all []*Group) (first error) {
 	return first
 }
 
-// lossOf returns the stored loss of a partition.
-func (g *Group) lossOf(topic string, partition int32) lag.Loss {
+func (g *Group) setLosses(losses []offsets.PartitionOffset) {
+	g.Losses = losses
+	for _, l := range losses {
+		if _, listed := g.Committed.Lookup(l.Topic, l.Partition); !listed && g.Type != ShareGroup {
+			g.Committed.Add(kadm.OffsetResponse{
+				Offset: kadm.Offset{Topic: l.Topic, Partition: l.Partition, At: -1, LeaderEpoch: -1},
+			})
+		}
+	}
+}
+
+// lossOf returns the element of Losses for a partition, or zero.
+func (g *Group) lossOf(topic string, partition int32) offsets.PartitionOffset {
 	key := offsets.PartitionOffset{Topic: topic, Partition: partition}
 	if i, found := slices.BinarySearchFunc(g.Losses, key, offsets.ComparePartitions); found {
-		return g.Losses[i].Loss
+		return g.Losses[i]
 	}
-	return lag.Loss{}
+	return offsets.PartitionOffset{}
 }
 
 // TotalLost returns the number of offsets that were deleted before the group committed them.

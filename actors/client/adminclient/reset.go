@@ -10,6 +10,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/troupe-mq/troupe/actors/component/clusterinfo"
 )
 
 // ResetRequest selects the partitions and the new offsets of a reset.
@@ -178,7 +181,10 @@ func (cl Client) ApplyReset(ctx context.Context, g *Group, plan ResetPlan) error
 		return err
 	}
 
-	results, err := cl.commitOffsets(ctx, g.Name, to, topics)
+	header := kmsg.NewOffsetCommitRequest()
+	header.Group = g.Name
+	header.UnknownTags.Set(clusterinfo.ResetTag, nil)
+	results, err := cl.commitOffsets(ctx, header, to, topics)
 	for i, c := range plan {
 		plan[i].Err = results[c.Topic][c.Partition].Err
 	}

@@ -38,9 +38,11 @@ func SetLag(partitions []diagnosis.PartitionOffsets, lags []adminclient.Partitio
 		partitions[i].Lag = p.Lag.OffsetLag()
 		partitions[i].HasRecord = p.Lag.Next.Outcome == lag.Found
 		partitions[i].Drained = p.Lag.Next.Outcome == lag.NoRecord
+		partitions[i].Skipped = p.Skipped
 
 		retention := &partitions[i].Retention
 		retention.Loss = p.Lag.Loss
+		retention.Deleted = p.Lag.Deleted()
 		retention.Used, retention.Limit = p.Lag.RetentionUsed(time.Now())
 	}
 }

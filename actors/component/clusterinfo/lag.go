@@ -9,7 +9,7 @@ import "github.com/twmb/franz-go/pkg/kmsg"
 //   - ListOffsets response partition: a lag.Pending for each position, or null if the client may
 //     not read the topic.
 //   - OffsetFetch request group: an empty value.
-//   - OffsetFetch response group: a list of offsets.PartitionOffset with the group's losses.
+//   - OffsetFetch response group: a list of offsets.PartitionOffset with losses or skips.
 const LagTag = 29310
 
 // MaxLagPositions limits the positions in the LagTag fields of one ListOffsets request.
@@ -26,5 +26,15 @@ const SkipTag = 29311
 // HasSkipTag reports whether SkipTag is present.
 func HasSkipTag(tags *kmsg.Tags) bool {
 	_, found := findTag(tags, SkipTag)
+	return found
+}
+
+// ResetTag is an empty private tagged field of an OffsetCommit request, which distinguishes an
+// operator's reset from the commit of a consumer that assigns its own partitions.
+const ResetTag = 29312
+
+// HasResetTag reports whether ResetTag is present.
+func HasResetTag(tags *kmsg.Tags) bool {
+	_, found := findTag(tags, ResetTag)
 	return found
 }

@@ -331,6 +331,9 @@ func (f *fetchState) readPartitions(image *metadata.Image, expired bool) *protoc
 		if n := p.records.Len(); n > 0 {
 			p.ref.AddFetchedBytes(n)
 		}
+		if p.deleted && !f.isProbe {
+			p.ref.CountFetchOfDeleted()
+		}
 	}
 	for _, h := range result.spans {
 		tracer := f.call.pending.Tracer()
@@ -422,6 +425,7 @@ type partitionFetchResult struct {
 	rejected *metadata.Partition // set if the response needs a leader hint
 	ref      *replica.Ref        // replica that served the read
 	atEnd    bool                // the response had capacity, and the fetch offset is the end of the readable records
+	deleted  bool                // the fetch offset is below the log start
 }
 
 // isChanged reports whether the result tells the session's client anything new.
@@ -494,6 +498,7 @@ func (f *fetchState) readPartition(
 	offset := local.readOffset(cached.request.FetchOffset)
 	p.atEnd = result.bytes < result.maxBytes && offset == f.readableEnd(local.view)
 	p.records = f.readRecords(local.view, cached, offset, out, result)
+	p.deleted = out.ErrorCode == kerr.OffsetOutOfRange.Code && offset >= 0 && offset < out.LogStartOffset
 	result.addFetchSpan(local.view, local.partition, offset, p.records)
 
 	// Without a record to return, only an empty batch can move a consumer out of a lost log. Kafka

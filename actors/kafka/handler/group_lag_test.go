@@ -61,3 +61,26 @@ func TestGroupLagExcludesDeletedRecords(t *testing.T) {
 		})
 	}
 }
+
+func TestFetchCountsOnlyDeletedOffsets(t *testing.T) {
+	c := newCluster(t, nil)
+	if p := c.produce(9, -1, batch.Build(newRecords(10))); p.ErrorCode != 0 {
+		t.Fatalf("%+v", p)
+	}
+	c.checkDeleteRecords(4, 4, 0)
+
+	for _, offset := range []int64{3, 4, 11} {
+		r, topic, partition := c.fetchRequest(12, offset)
+		topic.Partitions = append(topic.Partitions, partition)
+		r.Topics = append(r.Topics, topic)
+		sendRequest[*kmsg.FetchResponse](c, r)
+	}
+
+	var got uint64
+	for _, r := range c.node.Observe(c.ctx).Replicas {
+		got += r.Status.Counts.FetchesOfDeleted
+	}
+	if got != 1 {
+		t.Errorf("got %d fetches of deleted offsets, want 1", got)
+	}
+}

@@ -38,8 +38,11 @@ func offsetCommit(c *Call) {
 
 	c.Group(request.Group, authz.Read).Do(func(now int64, coord *group.Coordinator) {
 		commit := coord.Commit
-		if clusterinfo.HasSkipTag(&request.UnknownTags) {
+		switch {
+		case clusterinfo.HasSkipTag(&request.UnknownTags):
 			commit = coord.Skip
+		case clusterinfo.HasResetTag(&request.UnknownTags):
+			commit = coord.Reset
 		}
 
 		commit(now, request, topics, func(r kmsg.Response) {

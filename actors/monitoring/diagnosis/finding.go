@@ -37,16 +37,17 @@ const (
 	OpenTransaction    Code = "open-transaction"
 	HangingTransaction Code = "hanging-transaction"
 
-	KeepingUp      Code = "keeping-up"
-	CatchingUp     Code = "catching-up"
-	SteadyBacklog  Code = "steady-backlog"
-	SlowConsumers  Code = "slow-consumers"
-	NotCommitting  Code = "not-committing"
-	NoConsumers    Code = "no-consumers"
-	Rebalancing    Code = "rebalancing"
-	Unassigned     Code = "unassigned-partitions"
-	RecordsDeleted Code = "records-deleted"
-	RecordsAtRisk  Code = "records-at-risk"
+	KeepingUp       Code = "keeping-up"
+	CatchingUp      Code = "catching-up"
+	SteadyBacklog   Code = "steady-backlog"
+	SlowConsumers   Code = "slow-consumers"
+	NotCommitting   Code = "not-committing"
+	NoConsumers     Code = "no-consumers"
+	Rebalancing     Code = "rebalancing"
+	Unassigned      Code = "unassigned-partitions"
+	RecordsDeleted  Code = "records-deleted"
+	RecordsAtRisk   Code = "records-at-risk"
+	CommitBeyondEnd Code = "commit-beyond-end"
 )
 
 // Finding is one conclusion. Its text can contain client-supplied names, which the caller must escape.

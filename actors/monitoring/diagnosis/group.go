@@ -37,6 +37,9 @@ type Offsets struct {
 // position returns the first offset that the group has not committed.
 func (o Offsets) position() int64 { return max(o.Committed, o.Start) }
 
+// isCommitDeleted reports whether the committed offset is below the log start.
+func (o Offsets) isCommitDeleted() bool { return o.Committed >= 0 && o.Committed < o.Start }
+
 // HasOpenTransaction reports whether records are hidden from read_committed consumers.
 func (o Offsets) HasOpenTransaction() bool { return o.Stable >= 0 && o.Stable < o.End }
 
@@ -48,6 +51,7 @@ type PartitionOffsets struct {
 	Leaderless  bool
 	HasRecord   bool         // a pending record was read
 	Drained     bool         // the remaining offsets were read and contain no pending record
+	Skipped     bool         // `group skip` set Committed, and no consumer has committed a later offset
 	Transaction *Transaction // nil if no open transaction was identified
 	Retention   Retention
 
@@ -121,13 +125,15 @@ func explainsLag(f Finding) bool { return f.Fault || f.Code != RecordsDeleted }
 // diagnoseLogs returns the causes in the partitions themselves, and the lagging partitions that
 // these causes do not explain.
 func (g Group) diagnoseLogs() (all []Finding, lagging []PartitionOffsets) {
-	var leaderless, unknown, blocked []PartitionOffsets
+	var leaderless, unknown, beyondEnd, blocked []PartitionOffsets
 	for _, p := range g.Partitions {
 		switch {
 		case p.Leaderless:
 			leaderless = append(leaderless, p)
 		case p.End < 0 || p.Lag < 0:
 			unknown = append(unknown, p)
+		case lag.Partition{Committed: p.Committed, End: p.End}.IsBeyondEnd():
+			beyondEnd = append(beyondEnd, p)
 		case p.HasReportedCause && g.Members > 0: // without members, that cause is not the only one
 		case g.isBlocked(p):
 			blocked = append(blocked, p)
@@ -146,6 +152,9 @@ func (g Group) diagnoseLogs() (all []Finding, lagging []PartitionOffsets) {
 		all = append(all, note(Inconclusive, "insufficient evidence: the lag of some partitions is unknown").
 			withEvidence("cannot list the offsets of %s", List(unknown)).
 			withRemedy("%s", shell.Command("troupe explain stuck", unknown[0].String())))
+	}
+	if beyondEnd != nil {
+		all = append(all, g.describeBeyondEnd(beyondEnd))
 	}
 	for _, p := range blocked[:min(len(blocked), maxListed)] {
 		all = append(all, describeTransaction(p))
@@ -198,10 +207,7 @@ func (g Group) diagnoseMembers(behind []PartitionOffsets) (all []Finding) {
 
 	switch {
 	case g.Members == 0 && joins == 0 && len(commitIndexes(totals(samples, g.Partitions))) == 0:
-		return []Finding{fault(NoConsumers, "the group has no running consumers").
-			withEvidence("%s", g.describeInactivity()).
-			withRemedy("start its consumers; consumers that assign partitions manually are visible only by commits").
-			withRemedy("%s   # if the group is no longer needed", shell.Command("troupe group delete", g.Name))}
+		return []Finding{g.describeNoConsumers(behind)}
 	case g.observedFor() >= Window && 2*rebalances > len(samples):
 		f := fault(Rebalancing, "the group is rebalancing, which slows or pauses consumption").
 			withEvidence("it was rebalancing in %d of %d samples over %s", rebalances, len(samples), g.observedFor()).
@@ -231,20 +237,27 @@ func (g Group) diagnoseMembers(behind []PartitionOffsets) (all []Finding) {
 
 	if unassigned := byMember[""]; g.Members > 0 && !g.isRebalancing() && unassigned != nil {
 		delete(byMember, "")
-		all = append(all, fault(Unassigned, "no member is assigned to %s", List(unassigned)).
-			withEvidence("the group has committed offsets for these partitions, but no member subscribes to them").
-			withRemedy("subscribe the consumers to the topic again if it is still needed"))
+		f := fault(Unassigned, "no member is assigned to %s", List(unassigned)).
+			withEvidence("the group has committed offsets for these partitions, but no member subscribes to them")
+		f = g.withResetOfDeleted(f, unassigned).
+			withRemedy("subscribe the consumers to the topic again if it is still needed")
+		all = append(all, g.withOffsetDeletion(f, unassigned))
 	}
 	return append(all, g.diagnoseProgress(samples, byMember)...)
 }
 
-// describeInactivity mentions commits only if the group was observed for some time.
-func (g Group) describeInactivity() string {
-	text := "the group is " + g.State
+func (g Group) describeNoConsumers(behind []PartitionOffsets) Finding {
+	evidence := "the group is " + g.State
 	if g.observedFor() > 0 {
-		text += ", and no commit was observed in " + g.observedFor().String()
+		evidence += ", and no commit was observed in " + g.observedFor().String()
 	}
-	return text
+
+	f := fault(NoConsumers, "the group has no running consumers").withEvidence("%s", evidence)
+	f = g.withResetOfDeleted(f, g.Partitions).
+		withRemedy("start its consumers; consumers that assign partitions manually are visible only by commits")
+	return withRestartAfterSkip(f, behind).
+		withRemedy("%s   # if the group is no longer needed; it discards the group's offsets",
+			shell.Command("troupe group delete", g.Name))
 }
 
 func (g Group) needsMoreSamples() Finding {
@@ -318,17 +331,40 @@ func (g Group) withStuckOffsets(f Finding, stuck []PartitionOffsets) Finding {
 		positions[i] = fmt.Sprintf("offset %d of %s", p.position(), p)
 	}
 
-	p := stuck[0]
+	f = f.withEvidence("the group has not advanced from %s", List(positions))
+	f = withRestartAfterSkip(f, stuck)
+
+	// After a skip or a deletion, the consumers have not reached the record at the position.
+	reached := filter(stuck, func(p PartitionOffsets) bool { return !p.Skipped && !p.isCommitDeleted() })
+	if reached == nil {
+		return f
+	}
+
+	p := reached[0]
 	record := fmt.Sprintf("--partition %d --offset %d", p.Partition, p.position())
-	f = f.withEvidence("the group has not advanced from %s", List(positions)).
-		withRemedy("%s   # inspect the next record",
-			shell.Command("troupe consume", p.Topic, record, "--num 1 --format json"))
+	f = f.withRemedy("%s   # inspect the next record",
+		shell.Command("troupe consume", p.Topic, record, "--num 1 --format json"))
 	if g.Share {
 		return f
 	}
 
-	return f.withRemedy("%s   # only if the consumers fail on this record",
+	return f.withRemedy("%s   # only if the consumers fail on this record, which they then never process",
 		shell.Command("troupe group skip", g.Name, "--topic="+shell.Quote(p.Topic), record))
+}
+
+// withRestartAfterSkip names the consumers that may still retry a skipped record.
+func withRestartAfterSkip(f Finding, partitions []PartitionOffsets) Finding {
+	skipped := filter(partitions, func(p PartitionOffsets) bool { return p.Skipped })
+	for _, p := range skipped[:min(len(skipped), maxListed)] {
+		consumer := "the consumer of " + p.String()
+		if p.Member != "" {
+			consumer = "member " + p.Member
+		}
+		f = f.withEvidence("%s was skipped to offset %d, which a consumer fetches only when it starts", p, p.Committed).
+			withRemedy("stop and restart %s; skip again only if its log then shows a failure at offset %d",
+				consumer, p.Committed)
+	}
+	return f
 }
 
 // hasOverdueRecords reports whether a working consumer must have had records to commit.

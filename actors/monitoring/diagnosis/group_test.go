@@ -65,8 +65,11 @@ func TestDiagnoseGroup(t *testing.T) {
 		"no consumers":      {"Empty", []workload{hung}, []Code{NoConsumers}},
 		"rebalancing":       {"PreparingRebalance", []workload{hung}, []Code{Rebalancing}},
 		"records deleted": {
-			"Empty", []workload{idle(offsets(1, 50, 90, 90))}, []Code{RecordsDeleted, NoConsumers},
+			"Empty",
+			[]workload{constant(PartitionOffsets{Offsets: offsets(1, 50, 90, 90), Retention: Retention{Deleted: 49}})},
+			[]Code{RecordsDeleted, NoConsumers},
 		},
+		"beyond the end":           {"", []workload{idle(offsets(91, 0, 90, 90))}, []Code{CommitBeyondEnd}},
 		"blocked":                  {"", []workload{idle(offsets(5, 0, 5, 90))}, []Code{OpenTransaction}},
 		"blocked without a commit": {"", []workload{idle(offsets(-1, 0, 0, 90)), healthy}, []Code{OpenTransaction}},
 		"blocked and slow": {

@@ -113,6 +113,7 @@ func (g Group) describeTrend(code Code, t trend) (f Finding) {
 			g.Members, Count(len(g.Partitions), "partition"))
 	}
 	return f.withRemedy("increase the throughput of each consumer; every partition already has its own").
-		withRemedy("%s   # changes the key-to-partition mapping",
+		withRemedy("%s   # changes the key-to-partition mapping, and auto.offset.reset=latest "+
+			"can skip the first records of the new partitions",
 			shell.Command("troupe topic add-partitions", t.partitions[0].Topic, "--to N"))
 }

@@ -27,9 +27,6 @@ func (l *Log) ReadForConsumer(
 		} else {
 			chunks, err = l.Read(next, limits)
 		}
-		if err != nil {
-			l.recordMiss(next)
-		}
 		if err != nil || !IsGap(chunks) {
 			return chunks, aborted, err
 		}

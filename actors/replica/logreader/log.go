@@ -74,12 +74,10 @@ type Source struct {
 // ReadCounter counts consumer reads as tail cache hits or misses.
 type ReadCounter interface{ CountRead(inMemory bool) }
 
-// Shared holds the latest Log, the bookmarks and the misses of one replica. The zero value is
-// ready to use.
+// Shared holds the latest Log and the bookmarks of one replica. The zero value is ready to use.
 type Shared struct {
 	newest    atomic.Pointer[Log]
 	bookmarks bookmarks
-	misses    misses
 }
 
 // Publish sets the latest log. Readers of older logs retry on it if their entries were reclaimed.

@@ -11,42 +11,59 @@ import (
 	"github.com/troupe-mq/troupe/protocol/coordination/group/topology"
 )
 
-// Positions is like Stats, but also lists the partitions that a group consumes without a committed
-// offset. They follow the committed offsets and have offset -1. This applies to all partitions of a
-// share group, because the share coordinators store its offsets.
+// Positions is like Stats, but marks the assigned partitions, and also lists the partitions that a
+// group consumes without a committed offset. They follow the committed offsets and have offset -1.
+// All partitions of a share group have that offset, because share coordinators store its offsets.
 func (c *Coordinator) Positions(topics offsets.TopicLookup, topicName member.TopicNameLookup) []offsets.GroupStats {
 	all := c.Stats(topics)
 	for i := range all {
 		g := &all[i]
-		committed := g.Offsets
-		added := map[offsets.PartitionOffset]bool{}
+		committed := len(g.Offsets)
+		added := map[offsets.PartitionOffset]int{} // indexes in g.Offsets
 
-		c.forEachConsumed(g, topicName, func(topic string, partitions ...int32) {
+		c.forEachConsumed(g, topicName, func(assigned bool, topic string, partitions ...int32) {
 			_, count := topics(topic)
 			for _, index := range partitions {
+				if index < 0 || int(index) >= count {
+					continue
+				}
+
 				p := offsets.PartitionOffset{Topic: topic, Partition: index, Offset: -1}
-				_, isCommitted := slices.BinarySearchFunc(committed, p, offsets.ComparePartitions)
-				exists := index >= 0 && int(index) < count
-				if exists && !isCommitted && !added[p] {
-					added[p] = true
+				at, listed := slices.BinarySearchFunc(g.Offsets[:committed], p, offsets.ComparePartitions)
+				if !listed {
+					at, listed = added[p]
+				}
+				if !listed {
+					at = len(g.Offsets)
+					added[p] = at
 					g.Offsets = append(g.Offsets, p)
 				}
+				g.Offsets[at].Assigned = g.Offsets[at].Assigned || assigned
 			}
 		})
 	}
 	return all
 }
 
-// forEachConsumed visits a group's assigned partitions, or a share group's initialized partitions. It
-// uses the describe responses, so that it agrees with clients. Partitions may repeat or not exist.
+// forEachConsumed visits a group's assigned partitions and a share group's initialized partitions.
+// It uses the describe responses, so that it agrees with clients. Partitions may repeat or not
+// exist.
 func (c *Coordinator) forEachConsumed(
-	g *offsets.GroupStats, topicName member.TopicNameLookup, visit func(topic string, partitions ...int32),
+	g *offsets.GroupStats, topicName member.TopicNameLookup,
+	visitConsumed func(assigned bool, topic string, partitions ...int32),
 ) {
+	visit := func(topic string, partitions ...int32) { visitConsumed(true, topic, partitions...) }
+
 	switch {
 	case g.Kind == offsets.Share:
 		initialized, _ := c.Share.InitializedTopics(g.Group)
 		for _, t := range initialized {
-			visit(topicName(t.ID), t.Partitions...)
+			visitConsumed(false, topicName(t.ID), t.Partitions...)
+		}
+		for _, m := range c.Share.Describe(g.Group, topicName).Members {
+			for _, t := range m.Assignment.TopicPartitions {
+				visit(t.Topic, t.Partitions...)
+			}
 		}
 	case g.Kind == offsets.Streams:
 		d := c.Streams.Describe(g.Group)

@@ -14,8 +14,27 @@ func TestPositionsIncludeStreamsSourcesThatExist(t *testing.T) {
 	for count, want := range []bool{false, false, true} {
 		s.partitionCounts["in"] = count
 		got := s.coordinator.Positions(s.lookupTopic, topicNameFromID)[0].Offsets
-		if slices.Contains(got, offsets.PartitionOffset{Topic: "in", Partition: 1, Offset: -1}) != want {
+		if slices.Contains(got, offsets.PartitionOffset{Topic: "in", Partition: 1, Offset: -1, Assigned: true}) != want {
 			t.Errorf("with %d partitions: got %v, want partition 1 listed = %t", count, got, want)
 		}
+	}
+}
+
+// A partition that the members have left must not renew the alert for its losses.
+func TestPositionsMarkOnlyAssignedPartitions(t *testing.T) {
+	s := newScript()
+	s.partitionCounts["in"], s.partitionCounts["old"] = 2, 1
+	s.streamsHeartbeat(t, newStreamsJoinRequest("a"), 0)
+	for _, topic := range []string{"in", "old"} {
+		id, _ := s.lookupTopic(topic)
+		if err := s.coordinator.RestoreOffsets(0, "g", topic, id, []offsets.RestoredOffset{{Offset: 5}}); err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	got := s.coordinator.Positions(s.lookupTopic, topicNameFromID)[0].Offsets[:2]
+	want := []offsets.PartitionOffset{{Topic: "in", Offset: 5, Assigned: true}, {Topic: "old", Offset: 5}}
+	if !slices.Equal(got, want) {
+		t.Errorf("got %+v, want %+v", got, want)
 	}
 }

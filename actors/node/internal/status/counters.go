@@ -43,6 +43,7 @@ func (h *counterHistory) unlistedCounters(read []ReplicaStats, image *metadata.I
 		if all := final.Load(); all != nil {
 			counts := *all
 			counts.FetchedBytes = max(counts.FetchedBytes, c.counts.FetchedBytes) // A fetch can outlast the actor.
+			counts.FetchesOfDeleted = max(counts.FetchesOfDeleted, c.counts.FetchesOfDeleted)
 			h.stopped[c.topic] = h.stopped[c.topic].Plus(counts)
 			delete(h.last, final)
 			continue

@@ -282,12 +282,12 @@ func (m *measuredPositions) sampleOf(
 ) (s lag.LossSample, measured bool) {
 	at := logPosition{RaftGroup: p.RaftGroup, Offset: committed.Offset}
 	end := m.consumerEnds[at]
-	s = lag.LossSample{Partition: end.lagAt(at.Offset), HasMembers: g.Members > 0, Misses: end.Misses}
+	s = lag.LossSample{Partition: end.lagAt(at.Offset), Assigned: committed.Assigned, Share: g.Kind == offsets.Share}
 	measured = end.Known
 
-	if g.Kind == offsets.Share {
+	if s.Share {
 		completed, loaded := m.completed[groupPartition{group: g.Group, topic: p.Topic, partition: p.Index}]
-		s.Partition, s.Misses = m.shareEnds[at].lagAt(at.Offset), nil
+		s.Partition = m.shareEnds[at].lagAt(at.Offset)
 		s.Completed = completed
 		measured = loaded && m.shareEnds[at].Known
 	}
@@ -331,9 +331,7 @@ func (m *measuredPositions) updateGroup(
 		if measured {
 			sample.Time = now
 			changes.update(&l, sample)
-
-			// A share group has no offset records, so only the sample holds its loss.
-			if l.Loss != committed.Loss && s.Kind != offsets.Share {
+			if l.Loss != committed.Loss {
 				committed.Loss = l.Loss
 				changes.unsaved = append(changes.unsaved, committed)
 			}

@@ -30,9 +30,8 @@ type (
 		Next  lag.Next `json:"Next"` // first pending record at the position
 		// Stable is the last stable offset. It equals End if no transaction is open.
 		Stable int64 `json:"Stable"`
-		// Backlog is set if the position has an offset lag, and Misses if it is boundsOnlyOffset.
+		// Backlog is set if the position has an offset lag.
 		Backlog *lag.Backlog `json:"Backlog,omitempty"`
-		Misses  []lag.Miss   `json:"Misses,omitempty"`
 	}
 )
 
@@ -152,13 +151,9 @@ func (c *LeaderClient) localLogEnds(
 	return all
 }
 
-// describePosition returns the result of logEndFor with its Backlog or Misses.
+// describePosition returns the result of logEndFor with its Backlog.
 func (c *LeaderClient) describePosition(ctx context.Context, v *replica.View, offset int64) logEnd {
 	e := c.timestamps.logEndFor(ctx, v, logPosition{RaftGroup: v.RaftGroup, Offset: offset})
-	if offset == boundsOnlyOffset {
-		e.Misses = v.Misses()
-	}
-
 	l := e.lagAt(offset)
 	if l.OffsetLag() <= 0 {
 		return e

@@ -140,7 +140,6 @@ func (c *LeaderClient) queryLogEnds(
 	}
 	c.queryInBatches(ctx, node, lagging, func(p logPosition, e logEnd) {
 		if e.Known { // false if the node lost leadership
-			e.Misses = logs[p.RaftGroup].Misses
 			all.put(p, e)
 		}
 	})

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/troupe-mq/troupe/actors/coordinator"
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/protocol/coordination/group"
 	"github.com/troupe-mq/troupe/protocol/coordination/group/offsets"
@@ -53,9 +54,12 @@ func (c *retentionChanges) log(log *slog.Logger, groupID string) {
 
 // saveLosses sends losses to a local coordinator without waiting. The next sample repeats those
 // that were not stored.
-func (o *Observer) saveLosses(coordinator int32, groupID string, losses []offsets.PartitionOffset) {
-	if len(losses) > 0 {
-		o.Groups.DoAtPartition(coordinator, false,
-			func(_ int64, c *group.Coordinator) { c.SaveLosses(groupID, losses) }, func(*protocol.Error) {})
+func (o *Observer) saveLosses(partition int32, groupID string, losses []offsets.PartitionOffset) {
+	if len(losses) == 0 {
+		return
 	}
+
+	topics := coordinator.TopicLookup(o.nodeCtx.Image())
+	o.Groups.DoAtPartition(partition, false,
+		func(now int64, c *group.Coordinator) { c.SaveLosses(now, groupID, losses, topics) }, func(*protocol.Error) {})
 }

@@ -138,8 +138,9 @@ func summarizeLag(lags []adminclient.PartitionLag) string {
 	timeLag := adminclient.MaxTimeLag(lags, time.Now())
 
 	lagging := 0
-	drained := true
+	drained, beyondEnd := true, false
 	for _, p := range lags {
+		beyondEnd = beyondEnd || p.Lag.IsBeyondEnd()
 		if p.Lag.OffsetLag() > 0 {
 			lagging++
 			drained = drained && p.Lag.Next.Outcome == lag.NoRecord
@@ -151,6 +152,8 @@ func summarizeLag(lags []adminclient.PartitionLag) string {
 	switch {
 	case known < len(lags):
 		return summary + ", excluding unavailable partitions"
+	case total == 0 && beyondEnd:
+		return "has a committed offset beyond the log end"
 	case total == 0:
 		return "has no lag in its " + diagnosis.Count(len(lags), "partition")
 	case drained:

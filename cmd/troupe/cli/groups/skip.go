@@ -77,8 +77,6 @@ func (o *skipOptions) run(ctx context.Context, s *cli.Session, name string) erro
 	if err := s.Admin.ApplySkip(ctx, name, plan); err != nil {
 		return cli.ItemError(name, err)
 	}
-	if len(g.Members) > 0 {
-		s.Notef("restart any consumer that retries the record without exiting, so that it fetches the new offset")
-	}
+	s.Notef("restart any consumer that retries the record without exiting, so that it fetches the new offset")
 	return s.PrintRows(rows)
 }

@@ -11,7 +11,7 @@ const (
 	groupOverhead         = 1024
 	offsetOverhead        = 104 // a 65-byte map slot at the average load factor
 	extrasOverhead        = 48
-	lossOverhead          = 32
+	lossOverhead          = 48
 	pendingOffsetOverhead = 384
 )
 

@@ -38,7 +38,8 @@ type committedOffset struct {
 	// mirrorVersion is the MirroredGroup.Version of an offset that a mirror wrote, and otherwise 0.
 	mirrorVersion uint64
 	loss          lag.Loss // inherited by later commits
-	skipped       bool     // Skip wrote the offset, and no member has committed a later one
+	skipped       bool     // Skip wrote the offset, and no consumer has committed a later one
+	skippedCount  int64    // number of offsets that Skip passed, if skipped is set; 0 if unknown
 }
 
 // TopicLookup returns a topic's current ID and partition count. The count is 0 if the topic does
@@ -292,7 +293,7 @@ func (mgr *Manager) FetchAll(group string, topics TopicLookup) []FetchedOffset {
 
 		id, partitions := topics(k.topic)
 		o, ok := g.offsets.get(k)
-		ok = ok && o.matchesTopicID(id)
+		ok = ok && o.matchesTopicID(id) && !o.isPlaceholder()
 		if ok {
 			fetched.Offset = o.offset
 			fetched.Epoch = o.leaderEpoch

@@ -2,32 +2,46 @@ package offsets
 
 import (
 	"encoding/binary"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/troupe-mq/troupe/protocol/coordination"
 	"github.com/troupe-mq/troupe/protocol/lag"
 )
 
 // lossTag is a tagged field of an offset record with the fields of lag.Loss as big-endian integers.
-// A reader that ignores the tag drops the count at the next commit.
+// ResumedAt is omitted if it is 0. A reader that ignores the tag drops the count at the next commit.
 const lossTag = 29300
 
 func encodeLoss(l lag.Loss) (value []byte) {
-	for _, field := range []int64{l.Offsets, l.CountedTo, l.Committed, l.Time} {
+	fields := []int64{l.Offsets, l.CountedTo, l.Committed, l.Time}
+	if l.ResumedAt != 0 {
+		fields = append(fields, l.ResumedAt)
+	}
+
+	for _, field := range fields {
 		value = binary.BigEndian.AppendUint64(value, uint64(field))
 	}
 	return value
 }
 
 func decodeLoss(value []byte) (l lag.Loss) {
-	if _, err := binary.Decode(value, binary.BigEndian, &l); err != nil {
+	padded := slices.Concat(value, make([]byte, binary.Size(l.ResumedAt)))
+	if _, err := binary.Decode(padded, binary.BigEndian, &l); err != nil {
 		return lag.Loss{}
 	}
 	return l
 }
 
+// isPlaceholder reports whether o only holds the loss of a partition without a committed offset, or
+// of a share group. Clients and mirrors do not see it as a commit.
+func (o committedOffset) isPlaceholder() bool { return o.offset < 0 && o.loss.Offsets > 0 }
+
 // SaveLosses stores each Loss with the group's committed offset of that partition, without renewing
-// the offset's retention. It may omit any, so the caller must repeat those that Stats lacks.
-func (mgr *Manager) SaveLosses(group string, losses []PartitionOffset) {
+// the offset's retention, or else in a placeholder. It may omit any, so the caller must repeat those
+// that Stats lacks.
+func (mgr *Manager) SaveLosses(now int64, group string, losses []PartitionOffset, topics TopicLookup) {
 	g := mgr.groups[group]
 	if g == nil {
 		return
@@ -37,10 +51,19 @@ func (mgr *Manager) SaveLosses(group string, losses []PartitionOffset) {
 	var growth int64
 	for _, p := range losses {
 		k := offsetKey{topic: p.Topic, partition: p.Partition}
+		id, _ := topics(p.Topic)
 		o, ok := g.offsets.get(k)
+		if !ok || !o.matchesTopicID(id) {
+			// An offset that was deleted since the caller's sample must not reappear.
+			needsPlaceholder := p.Offset < 0 || g.membership.Type() == Share
+			if !needsPlaceholder || p.Loss.Offsets == 0 {
+				continue
+			}
+			o = committedOffset{offset: -1, leaderEpoch: -1, commitTime: now, topicID: id}
+		}
 
 		// The later record wins, so rewriting the offset would undo the commit of an open transaction.
-		if !ok || o.corrupt || g.hasPendingOffset(k) || o.loss.CountedTo >= p.Loss.CountedTo {
+		if o.corrupt || g.hasPendingOffset(k) || o.loss.CountedTo >= p.Loss.CountedTo {
 			continue
 		}
 		o.loss = p.Loss
@@ -53,7 +76,17 @@ func (mgr *Manager) SaveLosses(group string, losses []PartitionOffset) {
 	}
 }
 
-// Losses returns the group's offsets in existing topics that have a Loss, in unspecified order.
+// DeletePlaceholders deletes the losses of the topics that a share group has stopped consuming.
+func (g *Group) DeletePlaceholders(isConsumed func(topicID [16]byte) bool) *kerr.Error {
+	keys := g.offsetKeys(func(_ offsetKey, o committedOffset) bool { return !isConsumed(o.topicID) })
+	if len(keys) == 0 {
+		return nil
+	}
+	return g.manager.writer.WriteAll(g.ID, g.offsetTombstones(keys))
+}
+
+// Losses returns the group's offsets in existing topics that have a Loss or are Skipped, in
+// unspecified order.
 func (mgr *Manager) Losses(group string, topics TopicLookup) (all []PartitionOffset) {
 	g := mgr.groups[group]
 	if g == nil {
@@ -61,11 +94,13 @@ func (mgr *Manager) Losses(group string, topics TopicLookup) (all []PartitionOff
 	}
 
 	for k, o := range g.offsets.all() {
-		if o.loss == (lag.Loss{}) {
+		if o.loss == (lag.Loss{}) && !o.skipped {
 			continue
 		}
 		if id, partitions := topics(k.topic); partitions > 0 && o.matchesTopicID(id) {
-			all = append(all, PartitionOffset{Topic: k.topic, Partition: k.partition, Offset: o.offset, Loss: o.loss})
+			all = append(all, PartitionOffset{
+				Topic: k.topic, Partition: k.partition, Offset: o.offset, Loss: o.loss, Skipped: o.skipped,
+			})
 		}
 	}
 	return all

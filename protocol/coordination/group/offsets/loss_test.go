@@ -20,6 +20,37 @@ func TestOffsetRecordWithLossGolden(t *testing.T) {
 	}
 }
 
+func TestOffsetRecordAfterResumeGolden(t *testing.T) {
+	want := committedOffset{offset: 5, loss: lag.Loss{Offsets: 1, ResumedAt: 5}, skipped: true, skippedCount: 3}
+	record := offsetRecord("g", offsetKey{"t", 2}, want)
+	goldentest.CheckHex(t, record.Value, "0004000000000000000500000000"+"01"+"0000000000000000"+"02"+
+		"f4e40128"+"0000000000000001000000000000000000000000000000000000000000000000"+"0000000000000005"+"f5e4010106")
+
+	change, err := New(Config{}, fakeGroupTypes{}).readOffset(record)
+	if err != nil || change.offset != want {
+		t.Errorf("got %+v and error %v, want %+v", change, err, want)
+	}
+}
+
+func TestSkipOutlastsStaleCommits(t *testing.T) {
+	skipped := committedOffset{offset: 6, skipped: true, skippedCount: 3}
+	for _, tc := range []struct {
+		by           committer
+		offset, want int64
+	}{
+		{byMember, 0, 6}, {byMember, 7, 7},
+		{byOutsider, 2, 2}, {byOutsider, 3, 6}, {byOutsider, 5, 6}, {byOutsider, 7, 7},
+		{byReset, 5, 5},
+	} {
+		g := &Group{offsets: offsetTable{}}
+		g.offsets.set(offsetKey{}, skipped)
+		got, err := g.succeed(offsetKey{}, committedOffset{offset: tc.offset}, tc.by)
+		if err != nil || got.offset != tc.want || got.skipped != (tc.want == skipped.offset) {
+			t.Errorf("%+v: got %+v and error %v", tc, got, err)
+		}
+	}
+}
+
 // Saving a loss must neither renew an offset's retention nor undo a transactional commit.
 func TestSaveLossesPreservesOffsets(t *testing.T) {
 	mgr := New(Config{}, fakeGroupTypes{})
@@ -33,7 +64,9 @@ func TestSaveLossesPreservesOffsets(t *testing.T) {
 	replay(coordination.Producer{ID: 9, Transactional: true}, 1, committedOffset{offset: 50, commitTime: 8})
 
 	loss := lag.Loss{Offsets: 4, CountedTo: 5}
-	mgr.SaveLosses("g", []PartitionOffset{{Topic: "t", Loss: loss}, {Topic: "t", Partition: 1, Loss: loss}})
+	mgr.SaveLosses(9, "g", []PartitionOffset{
+		{Topic: "t", Loss: loss}, {Topic: "t", Partition: 1, Loss: loss}, {Topic: "t", Partition: 2, Loss: loss},
+	}, func(string) ([16]byte, int) { return [16]byte{}, 3 })
 	g := mgr.groups["g"]
 	g.completeTransaction(9, true)
 
@@ -42,5 +75,8 @@ func TestSaveLossesPreservesOffsets(t *testing.T) {
 	}
 	if o, _ := g.offsets.get(offsetKey{"t", 1}); o.offset != 50 {
 		t.Errorf("got offset %d, want the transaction's offset 50", o.offset)
+	}
+	if o, ok := g.offsets.get(offsetKey{"t", 2}); ok {
+		t.Errorf("got %+v for an offset that was deleted after the sample", o)
 	}
 }

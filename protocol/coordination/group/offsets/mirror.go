@@ -140,7 +140,7 @@ func (g *Group) movedFilter(since int64) func(offsetKey) bool {
 
 	return func(k offsetKey) bool {
 		o, ok := g.offsets.get(k)
-		committedLocally := ok && o.mirrorVersion == 0 && o.commitTime >= since
+		committedLocally := ok && !o.isPlaceholder() && o.mirrorVersion == 0 && o.commitTime >= since
 		return committedLocally || g.hasPendingOffset(k) || subscribes(k.topic)
 	}
 }
@@ -163,7 +163,7 @@ func (mgr *Manager) LocalOffsets(id string, since int64, selected func(topic str
 	}
 
 	for _, k := range g.offsetKeys(everyOffset) {
-		if o, _ := g.offsets.get(k); selected(k.topic) && !o.corrupt {
+		if o, _ := g.offsets.get(k); selected(k.topic) && !o.corrupt && !o.isPlaceholder() {
 			all = append(all, LocalOffset{
 				Topic:     k.topic,
 				TopicID:   o.topicID,

@@ -47,7 +47,7 @@ func offsetRecord(group string, k offsetKey, o committedOffset) coordination.Rec
 		v.UnknownTags.Set(lossTag, encodeLoss(o.loss))
 	}
 	if o.skipped {
-		v.UnknownTags.Set(skippedTag, nil)
+		v.UnknownTags.Set(skippedTag, encodeSkippedCount(o.skippedCount))
 	}
 	return coordination.Record{Key: offsetRecordKey(group, k), Value: v.AppendTo(nil)}
 }
@@ -132,6 +132,7 @@ func (mgr *Manager) readOffset(r coordination.Record) (*offsetChange, error) {
 			change.offset.loss = decodeLoss(value)
 		case skippedTag:
 			change.offset.skipped = true
+			change.offset.skippedCount, _ = binary.Varint(value) // 0 if the value is empty
 		}
 	})
 	return change, nil

@@ -1,31 +1,47 @@
 package offsets
 
 import (
+	"encoding/binary"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/troupe-mq/troupe/protocol/coordination"
 )
 
-// skippedTag is an empty tagged field of an offset record that represents committedOffset.skipped.
+// skippedTag is a tagged field of an offset record that represents committedOffset.skipped. Its
+// value is skippedCount as a varint, or empty for 0.
 const skippedTag = 29301
+
+func encodeSkippedCount(n int64) []byte {
+	if n == 0 {
+		return nil
+	}
+	return binary.AppendVarint(nil, n)
+}
 
 // committer is the origin of a commit.
 type committer uint8
 
 const (
 	byMember   committer = iota // a group member or a transactional producer
-	byOutsider                  // an offset reset, or a consumer that assigns its own partitions
+	byOutsider                  // a consumer that assigns its own partitions, or another tool's reset
+	byReset
 	bySkip
 )
 
 // Skip is like Commit, but advances the offsets of an existing group even if it has members. It
 // rejects a partition whose committed offset is greater with OFFSET_OUT_OF_RANGE.
 //
-// A member that fetched the previous offset may commit it again, for example as it shuts down. Such
-// commits therefore have no effect until a member passes the new offset, or the offset is reset.
+// A consumer that fetched the previous offset may commit it again, for example as it shuts down.
+// Such commits therefore have no effect until a consumer passes the new offset, or Reset is called.
 func (mgr *Manager) Skip(now int64, r *kmsg.OffsetCommitRequest, topics TopicLookup, reply coordination.Reply) {
 	mgr.commitOffsets(now, coordination.NoProducer, bySkip, r, topics, reply)
+}
+
+// Reset is like Commit for an operator's offset reset, which also undoes a Skip.
+func (mgr *Manager) Reset(now int64, r *kmsg.OffsetCommitRequest, topics TopicLookup, reply coordination.Reply) {
+	mgr.commitOffsets(now, coordination.NoProducer, byReset, r, topics, reply)
 }
 
 func committerOf(r *kmsg.OffsetCommitRequest) committer {
@@ -44,21 +60,40 @@ func validateSkip(g *Group) *kerr.Error {
 
 // succeed returns o with the state that it inherits from the committed offset of k. g may be nil.
 func (g *Group) succeed(k offsetKey, o committedOffset, by committer) (committedOffset, *kerr.Error) {
-	o.skipped = by == bySkip
-	if g == nil {
-		return o, nil
-	}
-	before, ok := g.offsets.get(k)
-	if !ok || !before.matchesTopicID(o.topicID) {
-		return o, nil
+	var before committedOffset
+	if g != nil {
+		if stored, ok := g.offsets.get(k); ok && stored.matchesTopicID(o.topicID) {
+			before = stored
+		}
 	}
 
-	o.loss = before.loss
 	switch {
 	case by == bySkip && o.offset < before.offset:
 		return o, kerr.OffsetOutOfRange
-	case by == byMember && before.skipped && o.offset <= before.offset:
-		o.offset, o.leaderEpoch, o.skipped = before.offset, before.leaderEpoch, true
+	case by == bySkip:
+		o.skipped = true
+		o.skippedCount = before.skippedCount + o.offset - max(before.offset, 0)
+	case before.isUndoneBy(o.offset, by):
+		o.offset, o.leaderEpoch = before.offset, before.leaderEpoch
+		o.skipped, o.skippedCount = true, before.skippedCount
+	}
+
+	// A later skip does not recover the records that consumers skipped as they resumed after a loss.
+	if by == byReset || (by == bySkip && before.loss.ResumedAt == 0) {
+		o.loss = before.loss.AfterReset()
+	} else {
+		o.loss = before.loss.AfterCommit(before.offset, o.offset)
 	}
 	return o, nil
+}
+
+// isUndoneBy reports whether a consumer's commit of offset would undo the Skip that wrote o.
+//
+// The protocol does not distinguish a consumer that assigns its own partitions from another tool's
+// reset. A consumer commits no offset before the one that it fetched, so an earlier one is a reset.
+func (o committedOffset) isUndoneBy(offset int64, by committer) bool {
+	if !o.skipped || offset > o.offset {
+		return false
+	}
+	return by == byMember || (by == byOutsider && offset >= o.offset-o.skippedCount)
 }

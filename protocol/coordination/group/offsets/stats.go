@@ -22,6 +22,10 @@ type PartitionOffset struct {
 	Partition int32    `json:"Partition"`
 	Offset    int64    `json:"Offset"`
 	Loss      lag.Loss `json:"Loss,omitzero"`
+	// Skipped reports that Skip wrote Offset, and that no consumer has committed a later offset.
+	Skipped bool `json:"Skipped,omitzero"`
+	// Assigned reports that the partition is assigned to a member. Only Positions sets it.
+	Assigned bool `json:"-"`
 }
 
 // ComparePartitions orders offsets by topic and partition.
