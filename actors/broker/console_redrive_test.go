@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -179,25 +180,50 @@ func TestRedriveRetriesRejectedRecordAlone(t *testing.T) {
 	}
 }
 
-// A failure to commit progress is detected after the first record.
-func TestRedriveStopsIfCommitFails(t *testing.T) {
+// The broker rejects a second request, and the commit of a request that has lost its membership.
+func TestRedriveExcludesOtherRequests(t *testing.T) {
 	const n = 40
 	_, client := startWithDeadLetters(t, n)
-	member, err := kgo.NewClient(append(client.Opts(), kgo.ConsumerGroup("redrive.crew"), kgo.ConsumeTopics("jobs"))...)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer member.Close()
-	member.PollFetches(t.Context()) // an active group rejects commits from non-members
+	admin := kadm.NewClient(client)
+	redriver := redrive.Client{Kafka: client, Timeout: polltest.HangTimeout}
 	request := redrive.Request{
 		Group:           "crew",
 		DeadLetterTopic: "dlq.jobs",
 		Spans:           []redrive.Span{{Upto: n / 2}, {Partition: 1, Upto: n / 2}},
 	}
-	redriver := redrive.Client{Kafka: client, Timeout: polltest.HangTimeout}
-	if out, err := redriver.Run(t.Context(), request, nil); err == nil ||
-		out.Written != 1 {
-		t.Errorf("got %d redriven records and error %v, want 1 and an error", out.Written, err)
+	repeat, dryRun := request, request
+	repeat.Repeat, dryRun.DryRun = true, true
+
+	// The first progress report follows the first write, and precedes its commit.
+	out, err := redriver.Run(t.Context(), request, func(redrive.Result) {
+		for _, other := range []redrive.Request{request, repeat} {
+			if out, err := redriver.Run(t.Context(), other, nil); err != redrive.ErrAlreadyRunning || out.Written != 0 {
+				t.Errorf("second request: got %d records and error %v, want ErrAlreadyRunning", out.Written, err)
+			}
+		}
+		if _, err := redriver.Run(t.Context(), dryRun, nil); err != nil {
+			t.Errorf("dry run during a redrive: %v", err)
+		}
+
+		described, err := admin.DescribeGroups(t.Context(), "redrive.crew")
+		for _, m := range described["redrive.crew"].Members {
+			leave := kmsg.NewPtrLeaveGroupRequest()
+			leave.Group, leave.Members = "redrive.crew", []kmsg.LeaveGroupRequestMember{{MemberID: m.MemberID}}
+			_, err = leave.RequestWith(t.Context(), client)
+		}
+		if err != nil {
+			t.Error(err)
+		}
+	})
+	if !errors.Is(err, kerr.UnknownMemberID) || out.Written != 1 {
+		t.Errorf("without its membership: got %d records and error %v, want 1 and UNKNOWN_MEMBER_ID", out.Written, err)
+	}
+
+	// Each request releases the group.
+	for _, want := range []int64{n, 0} {
+		if out, err := redriver.Run(t.Context(), request, nil); err != nil || out.Written != want {
+			t.Errorf("got %d records and error %v, want %d", out.Written, err, want)
+		}
 	}
 }
 
@@ -205,7 +231,7 @@ func TestRedriveStopsIfCommitFails(t *testing.T) {
 // stopped even after the group's dead-letter setting is removed.
 func TestConsoleRedriveJobBlocksManualRedrive(t *testing.T) {
 	b, client := startWithDeadLetters(t, 50)
-	page := submitRedriveAndWait(t, b, "do=write&rate=1", "In progress")
+	page := submitRedriveAndWait(t, b, "do=write&rate=1", "<td>0</tr>") // It has processed a record.
 	if code, _ := submitForm(t, b, "", deadLettersPath, parseFormFields(getPage(t, b, deadLettersPath)),
 		nil); code != http.StatusConflict {
 		t.Errorf("manual redrive during a job: got status %d, want 409", code)

@@ -114,7 +114,8 @@ func TestApplyResetAfterConnectionFailures(t *testing.T) {
 	}
 
 	s.deny("describe", "--topic orders")
-	_, err = adminclient.New(s.client()).CommitOffsets(t.Context(), "g0", ordersAt(0))
+	hidden := adminclient.ResetPlan{{Target: adminclient.Target{Topic: "orders"}}}
+	err = adminclient.New(s.client()).ApplyReset(t.Context(), g, hidden)
 	if !errors.Is(err, kerr.TopicAuthorizationFailed) {
 		t.Errorf("got %v for a hidden topic, want TOPIC_AUTHORIZATION_FAILED", err)
 	}

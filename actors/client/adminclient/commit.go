@@ -14,19 +14,12 @@ import (
 
 var errMissingFromResponse = errors.New("the broker's response omits this partition")
 
-// CommitOffsets commits a group's offsets, and returns the outcome for each partition or the error
-// of the entire request. It retries connection failures for up to cl.CoordinatorTimeout.
+// commitOffsets sends header with the offsets, and returns the outcome for each partition or the
+// error of the entire request. It takes the topic IDs from topics unless that is nil, and retries
+// connection failures for up to cl.CoordinatorTimeout.
 //
 // It replaces kadm's method, which looks up the topic IDs in every call and reports a failed lookup
 // as UNKNOWN_TOPIC_OR_PARTITION.
-func (cl Client) CommitOffsets(ctx context.Context, group string, offsets kadm.Offsets) (kadm.OffsetResponses, error) {
-	header := kmsg.NewOffsetCommitRequest()
-	header.Group = group
-	return cl.commitOffsets(ctx, header, offsets, nil)
-}
-
-// commitOffsets is like CommitOffsets, but takes the request without its topics from header, and
-// the topic IDs from topics unless that is nil.
 func (cl Client) commitOffsets(
 	ctx context.Context, header kmsg.OffsetCommitRequest, offsets kadm.Offsets, topics kadm.TopicDetails,
 ) (kadm.OffsetResponses, error) {

@@ -3,16 +3,19 @@ package redrive
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
-
-	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/troupe-mq/troupe/actors/client/adminclient"
 	"github.com/troupe-mq/troupe/actors/sharepartition/deadletter"
 )
 
-// loadProgress fetches the progress of earlier requests.
+// ErrAlreadyRunning reports that another request is redriving the records of the group.
+var ErrAlreadyRunning = fmt.Errorf("a redrive is already running for this group: wait until it ends, or for %s "+
+	"after it has crashed", adminclient.LockSessionTimeout)
+
+// loadProgress excludes other requests that write, and fetches the progress of earlier requests.
 func (e *execution) loadProgress(ctx context.Context) error {
 	leavesRecordsPending := e.Repeat && (e.DryRun || e.To != "")
 	if leavesRecordsPending || len(e.Spans) == 0 {
@@ -24,16 +27,42 @@ func (e *execution) loadProgress(ctx context.Context) error {
 
 	fetchCtx, cancel := context.WithTimeout(ctx, e.Timeout)
 	defer cancel()
-	stored, err := LoadProgress(fetchCtx, adminclient.New(e.Kafka), e.Group, e.DeadLetterTopic)
-	if ctx.Err() != nil {
-		return ctx.Err() // The request was stopped, which is no failure of the fetch.
+
+	var stored Progress
+	err := e.lockProgress(fetchCtx)
+	if err == nil {
+		stored, err = LoadProgress(fetchCtx, adminclient.New(e.Kafka), e.Group, e.DeadLetterTopic)
 	}
-	if err != nil {
+	switch {
+	case ctx.Err() != nil:
+		return ctx.Err() // The request was stopped, which is no failure of the fetch.
+	case errors.Is(err, adminclient.ErrGroupLocked):
+		return ErrAlreadyRunning
+	case err != nil:
 		return e.onProgressError(err)
 	}
 
 	e.complete, e.committed = stored, maps.Clone(stored)
 	e.tracksProgress = true
+	return nil
+}
+
+// lockProgress sets e.lock, unless the request is a dry run.
+func (e *execution) lockProgress(ctx context.Context) (err error) {
+	if e.DryRun {
+		return nil
+	}
+
+	var partitions []int32
+	for _, s := range e.Spans {
+		partitions = append(partitions, s.Partition)
+	}
+
+	group := deadletter.RedriveGroupID(e.Group)
+	e.lock, err = adminclient.New(e.Kafka).LockGroup(ctx, group, e.DeadLetterTopic, partitions)
+	if err != nil {
+		return fmt.Errorf("join group %s: %w", group, err)
+	}
 	return nil
 }
 
@@ -85,22 +114,19 @@ func (e *execution) ensureProgressCapacity(ctx context.Context, at Position) boo
 // commitOffsets commits the progress, even after cancellation, so that the next run does not write
 // duplicates.
 func (e *execution) commitOffsets(ctx context.Context) error {
-	if !e.tracksProgress || e.DryRun || len(e.complete.changesSince(e.committed, e.DeadLetterTopic)) == 0 {
+	if !e.tracksProgress || e.DryRun {
+		return nil
+	}
+	changes := e.complete.changesSince(e.committed, e.DeadLetterTopic)
+	if len(changes) == 0 {
 		return nil
 	}
 
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), e.Timeout)
 	defer cancel()
 
-	// A commit replaces the stored progress, which another request may have extended.
-	admin := adminclient.New(e.Kafka)
-	stored, err := LoadProgress(ctx, admin, e.Group, e.DeadLetterTopic)
-	if changes := e.complete.changesSince(stored, e.DeadLetterTopic); err == nil && len(changes) > 0 {
-		var results kadm.OffsetResponses
-		results, err = admin.CommitOffsets(ctx, deadletter.RedriveGroupID(e.Group), changes)
-		err = cmp.Or(err, results.Error())
-	}
-	if err != nil {
+	results, err := e.lock.CommitOffsets(ctx, changes)
+	if err := cmp.Or(err, results.Error()); err != nil {
 		return e.onProgressError(fmt.Errorf("republished %d records but failed to commit redrive progress: %w",
 			e.out.Written-e.writtenAtCommit, err))
 	}

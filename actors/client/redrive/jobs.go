@@ -14,11 +14,10 @@ import (
 // Jobs runs a limited number of redrives in the background, at most one per group. The zero value
 // is ready to use, and all methods are safe for concurrent use.
 type Jobs struct {
-	mu       sync.Mutex
-	all      map[jobKey]*job
-	reserved map[string]bool // by group; see Reserve
-	closed   bool
-	running  sync.WaitGroup
+	mu      sync.Mutex
+	all     map[jobKey]*job
+	closed  bool
+	running sync.WaitGroup
 }
 
 // jobKey identifies a job by owner and group. Only the owner can view or stop it.
@@ -40,12 +39,9 @@ type Job struct {
 // Limits on running jobs and on all retained jobs, including finished jobs.
 const maxRunningJobs, maxRetainedJobs = 4, 32
 
-// Errors returned by Start.
-var (
-	ErrAlreadyRunning = errors.New("a redrive is already running for this group")
-	ErrBusy           = errors.New("this node has no free redrive slot for you, or is stopping: " +
-		"wait for a redrive to end, or try another node")
-)
+// ErrBusy reports that Start has reached a limit.
+var ErrBusy = errors.New("this node has no free redrive slot for you, or is stopping: " +
+	"wait for a redrive to end, or try another node")
 
 // Start runs o in the background, replacing owner's previous job for the group. If Start succeeds,
 // the job closes the Kafka client when it ends.
@@ -74,10 +70,6 @@ func (j *Jobs) Start(owner string, c Client, o Request) error {
 // admitLocked checks the job limits and evicts a finished job if necessary. The caller must hold
 // j.mu.
 func (j *Jobs) admitLocked(owner, group string) error {
-	if j.reserved[group] {
-		return ErrAlreadyRunning
-	}
-
 	free, owned := maxRunningJobs, 0
 	for key, entry := range j.all {
 		if !entry.Ended.IsZero() {
@@ -136,31 +128,6 @@ func (j *Jobs) Get(owner, group string) *Job {
 		return new(entry.Job)
 	}
 	return nil
-}
-
-// Reserve excludes other redrives of group until the caller calls release, because they could
-// select the same records. It returns ErrAlreadyRunning if one is writing.
-func (j *Jobs) Reserve(group string) (release func(), err error) {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-
-	isWriting := j.reserved[group]
-	for _, entry := range j.all {
-		isWriting = isWriting || entry.Group == group && !entry.DryRun && entry.Ended.IsZero()
-	}
-	if isWriting {
-		return nil, ErrAlreadyRunning
-	}
-
-	if j.reserved == nil {
-		j.reserved = map[string]bool{}
-	}
-	j.reserved[group] = true
-	return func() {
-		j.mu.Lock()
-		defer j.mu.Unlock()
-		delete(j.reserved, group)
-	}, nil
 }
 
 // Stop cancels owner's job for group if it is running.

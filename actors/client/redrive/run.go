@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/troupe-mq/troupe/actors/client/adminclient"
 	"github.com/troupe-mq/troupe/actors/sharepartition/deadletter"
 )
 
@@ -36,6 +37,8 @@ type execution struct {
 	// alone and committed immediately, because a failure that ended the previous run may recur and
 	// would duplicate an entire batch each time.
 	probed map[int32]bool
+
+	lock *adminclient.GroupLock // on the group of the progress; nil if the request commits none
 
 	complete  Progress // includes the progress of earlier requests
 	committed Progress // value of complete at the last commit
@@ -68,6 +71,9 @@ func (c Client) Run(ctx context.Context, o Request, onProgress func(Result)) (Re
 	}
 
 	err := r.loadProgress(ctx)
+	if r.lock != nil {
+		defer r.lock.Unlock(ctx)
+	}
 	for _, s := range o.Spans {
 		if err == nil && !r.shouldStop() {
 			err = r.processSpan(ctx, s)

@@ -144,12 +144,6 @@ func (c *Console) runRedriveSync(ctx context.Context, client *userClient, o redr
 		return redrive.Result{}, err
 	}
 
-	endReservation, err := c.redrives.Reserve(o.Group)
-	if err != nil {
-		return redrive.Result{}, conflict(err.Error())
-	}
-	defer endReservation()
-
 	release, err := reqmem.Reserve(ctx, clientReadBytes)
 	if err != nil {
 		return redrive.Result{}, err
@@ -168,6 +162,9 @@ func (c *Console) runRedriveSync(ctx context.Context, client *userClient, o redr
 	producer.budget.Store(client.responses)
 
 	out, err := c.newRedriveClient(producer.Client).Run(ctx, o, nil)
+	if errors.Is(err, redrive.ErrAlreadyRunning) {
+		return out, conflict(err.Error())
+	}
 	if len(out.Failures) > 0 {
 		text := fmt.Sprintf("%s; %s redriven",
 			describeBlockedRedrive(out.Failures[0]), pluralize(out.Written, "record"))
