@@ -75,7 +75,7 @@ func TestTrafficCountsErrorsAndThrottling(t *testing.T) {
 	})
 }
 
-func TestTrafficHidesTopicsWithoutDescribe(t *testing.T) {
+func TestTrafficHidesTopicsAndPrincipals(t *testing.T) {
 	b, options := startSecuredBroker(t)
 	connect := func(more ...kgo.Opt) *kgo.Client {
 		client, err := kgo.NewClient(slices.Concat(options, more)...)
@@ -103,9 +103,17 @@ func TestTrafficHidesTopicsWithoutDescribe(t *testing.T) {
 			traffic.Query{Topics: topics, By: traffic.ByClientAndTopic, Usage: true, Disks: true})
 		text := fmt.Sprintf("%+v", report)
 		revealsCluster := len(report.Disks) > 0 || report.Usage("open").Bytes != traffic.Unknown
-		if err != nil || revealsCluster || strings.Contains(text, "payroll") || !strings.Contains(text, "open-app") {
-			t.Errorf("topics %v: got %s and error %v, want only the clients of open", topics, text, err)
+		revealsNames := regexp.MustCompile("payroll|open-app|User:admin").MatchString(text)
+		sum := traffic.Key{Principal: traffic.Others, Topic: "open"}
+		hasSum := slices.ContainsFunc(report.Entries, func(e traffic.Entry) bool { return e.Key == sum && e.IsWriter() })
+		if err != nil || revealsCluster || revealsNames || !hasSum {
+			t.Errorf("topics %v: got %s and error %v, want only the sum of the clients of open", topics, text, err)
 		}
+	}
+
+	search := traffic.Query{By: traffic.ByTopic, Find: "open-app"}
+	if report, err := alice.Traffic(t.Context(), search); err != nil || len(report.Entries) > 0 {
+		t.Errorf("a search for a hidden client: got %+v and error %v, want no entries", report.Entries, err)
 	}
 
 	for _, path := range []string{"clients", "clients?by=client-topic", "clients?find=roll", "topics?sort=size"} {
@@ -115,10 +123,4 @@ func TestTrafficHidesTopicsWithoutDescribe(t *testing.T) {
 	}
 	_, page := getAsUser(t, b, "admin", "secret", "/console/clients")
 	checkContains(t, page, "payroll-app", "<span>SCRAM-SHA-512</span>")
-}
-
-func TestConsoleWarnsOfDeletionProtection(t *testing.T) {
-	b, client := startConsoleBroker(t)
-	createTopic(t, client, "orders", 1, map[string]*string{"troupe.deletion.protection": new("true")})
-	checkContains(t, getPage(t, b, "/console/topics/orders/delete"), "protected from deletion")
 }

@@ -120,7 +120,7 @@ func (r Request) AddConnections(entries []Entry, connections iter.Seq[Connection
 
 	for c := range connections {
 		key := Key{Principal: protocol.SanitizeLabel(c.Principal), ClientID: c.ClientID}
-		if e := byKey[r.Query.By.group(key)]; e != nil && r.revealsConnections(key.Principal) {
+		if e := byKey[r.Query.By.group(key)]; e != nil && r.reveals(key.Principal) {
 			e.add(Entry{Connections: 1, Software: []string{c.Software}, Mechanisms: []string{c.Mechanism}})
 		}
 	}

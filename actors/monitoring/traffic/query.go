@@ -93,18 +93,18 @@ type Request struct {
 	OnlyTopics bool `json:"OnlyTopics"`
 
 	Principal string `json:"Principal"` // of the caller
-	// DescribesCluster permits sizes, disks, and the connections and other requests of all principals.
+	// DescribesCluster permits sizes, disks, and the names and requests of all principals.
 	DescribesCluster bool `json:"DescribesCluster"`
 }
 
-// revealsConnections reports whether the caller may see what a principal does apart from topics.
-func (r Request) revealsConnections(principal string) bool {
+// reveals reports whether the caller may see a principal's name, client IDs and connections.
+func (r Request) reveals(principal string) bool {
 	return r.DescribesCluster || principal == protocol.SanitizeLabel(r.Principal)
 }
 
 // selects reports whether a row is requested. Its topic, if any, must be one of r.Topics.
 func (r Request) selects(k Key) bool {
-	if k.Topic == "" && (r.OnlyTopics || !r.revealsConnections(k.Principal)) {
+	if k.Topic == "" && (r.OnlyTopics || !r.reveals(k.Principal)) {
 		return false
 	}
 	return strings.Contains(k.Principal, r.Query.Find) || strings.Contains(k.ClientID, r.Query.Find)

@@ -293,6 +293,10 @@ func (t *Table) Entries(request Request, topics map[TopicID]string) []Entry {
 	sums := entrySums{}
 	for r := range t.allRowsLocked() {
 		key := Key{Principal: r.client.key.principal, ClientID: r.client.key.id, Topic: topics[r.topic]}
+		if !request.reveals(key.Principal) { // This precedes the search, which could test for a name.
+			key.Principal, key.ClientID = Others, Others
+		}
+
 		isHiddenTopic := r.topic != (TopicID{}) && key.Topic == ""
 		isEmpty := r.total == (Counts[int64]{}) && r.lastFetch.IsZero()
 		if isHiddenTopic || isEmpty || ifRecent(r.lastActive).IsZero() || !request.selects(key) {
