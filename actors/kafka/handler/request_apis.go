@@ -93,7 +93,7 @@ var apis = []API{
 		Key:      kmsg.ListGroups,
 		Max:      5,
 		Required: []Requirement{{describeOnCluster, describeOnGroup}},
-		bind:     bindFunc(listGroups),
+		bind:     bindListing(listGroups),
 	},
 	{Key: kmsg.SASLHandshake, Max: 1, bind: bindFunc(saslHandshake)},
 	{Key: kmsg.ApiVersions, Max: 5, bind: func(t *Table) func(*Call) { return t.apiVersions }},
@@ -267,7 +267,7 @@ var apis = []API{
 		Key:      kmsg.ListTransactions,
 		Max:      2,
 		Required: requireAll(describeOnTransactionalID),
-		bind:     bindFunc(listTransactions),
+		bind:     bindListing(listTransactions),
 	},
 	{
 		Key:      kmsg.ConsumerGroupHeartbeat,

@@ -19,6 +19,7 @@ type Table struct {
 	log           *slog.Logger
 	repeats       logthrottle.Keyed
 	failures      failureTracker
+	listings      listingQueues
 	ids           *producerIDAllocator
 	sessions      *fetchSessions
 	groups        Groups
