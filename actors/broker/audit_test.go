@@ -1,6 +1,9 @@
 package broker_test
 
 import (
+	"bytes"
+	"encoding/json"
+	"fmt"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -8,7 +11,11 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kadm"
+
 	"github.com/troupe-mq/troupe/actors/broker"
+	"github.com/troupe-mq/troupe/actors/security/audit"
+	"github.com/troupe-mq/troupe/actors/security/authz"
 	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 )
 
@@ -53,5 +60,95 @@ func TestAuditLogRecordsDeniedHTTPRequests(t *testing.T) {
 	for i, r := range denials {
 		checkContains(t, lines[i], `"GET `+r.path+`"`, `"User:`+r.as+`"`, `"ip":"127.0.0.9"`,
 			`"denied","policy":{"name":"`+r.needs+`"}`)
+	}
+}
+
+// countAuditEvents counts an audit log's successes by "API EVENT RESOURCE". An authorization has
+// no EVENT.
+func countAuditEvents(t *testing.T, file string) map[string]int {
+	t.Helper()
+	text, err := os.ReadFile(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	counts := map[string]int{}
+	for line := range bytes.Lines(text) {
+		var e struct {
+			Status    int `json:"status_id"`
+			API       struct{ Operation string }
+			Resources []struct{ Name string }
+			Unmapped  struct{ Event string }
+		}
+		if err := json.Unmarshal(line, &e); err != nil {
+			t.Fatal(err)
+		}
+		for _, r := range e.Resources {
+			if isSuccess := e.Status == 1; isSuccess {
+				counts[e.API.Operation+" "+e.Unmapped.Event+" "+r.Name]++
+			}
+		}
+	}
+	return counts
+}
+
+// A super user needs no permission on the topics, and exceeds the rate limit of one client.
+func TestAuditLogRecordsEveryAdministrativeChange(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "audit.log")
+	b, options := startSecuredBroker(t, func(c *broker.Config) {
+		hooksOf(c).Audit = audit.Options{
+			File: file, Allowed: []authz.Operation{authz.Create, authz.Delete, authz.Alter, authz.AlterConfigs},
+		}
+	})
+	client := newSuperUserClient(t, options, "orders")
+	admin, ctx := kadm.NewClient(client), t.Context()
+	check := func(_ any, err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	want := []string{
+		"CreateTopics  kafka-cluster", "CreatePartitions topic.partitions_added orders",
+		"DeleteRecords topic.records_deleted orders", "OffsetCommit group.offsets_set billing",
+		"DeleteGroups group.deleted billing", "AlterUserSCRAMCredentials user.password_set user bob",
+		"CreateACLs acl.created acl ALLOW User:alice from * to WRITE TOPIC:LITERAL:orders",
+	}
+	var topics []string
+	for i := range 120 {
+		name := fmt.Sprint("bulk-", i)
+		topics = append(topics, name)
+		want = append(want, "CreateTopics topic.created "+name, "DeleteTopics topic.deleted "+name)
+	}
+
+	commitBillingOffset(t, client, 0)
+	check(admin.CreateTopics(ctx, 1, 1, nil, topics...))
+	check(admin.DeleteTopics(ctx, topics...))
+	check(admin.DeleteRecords(ctx, kadm.Offsets{"orders": {0: {Topic: "orders"}}}))
+	check(admin.CreatePartitions(ctx, 1, "orders"))
+	check(admin.DeleteGroup(ctx, "billing"))
+	check(admin.AlterUserSCRAMs(ctx, nil,
+		[]kadm.UpsertSCRAM{{User: "bob", Mechanism: kadm.ScramSha256, Iterations: 4096, Password: "secret"}}))
+	allowAlice(t, client, kadm.OpWrite)
+
+	// The admin API's own rate limit denies some of these requests. The rest lack their parameters.
+	const path = "/admin/maintenance"
+	httpChanges := 0
+	for range 120 {
+		if postLocally(t, b, "admin", "secret", path) == http.StatusBadRequest {
+			httpChanges++
+		}
+	}
+
+	stopBrokers(t, b) // flushes the audit log
+	counts := countAuditEvents(t, file)
+	for _, event := range want {
+		if counts[event] == 0 {
+			t.Errorf("the audit log lacks %q", event)
+		}
+	}
+	if got := counts["POST "+path+"  kafka-cluster"]; got != httpChanges || got == 0 {
+		t.Errorf("the audit log has %d of %d HTTP changes", got, httpChanges)
 	}
 }

@@ -155,7 +155,6 @@ func topicsToAutoCreate(c *Call, request *kmsg.MetadataRequest) (names []string,
 		return nil, denied
 	}
 
-	anyTopic := c.isAllowedOnCluster(authz.Create)
 	for _, t := range request.Topics {
 		byName := t.Topic != nil && t.TopicID == [16]byte{}
 		if !byName || metadata.ValidateTopicName(*t.Topic) != nil || c.Cluster.Image().RegistryOwns(*t.Topic) {
@@ -165,7 +164,7 @@ func topicsToAutoCreate(c *Call, request *kmsg.MetadataRequest) (names []string,
 			continue
 		}
 
-		if anyTopic || c.authorize(authz.Create, authz.Topic, *t.Topic) {
+		if c.authorizeByCluster(authz.Create) || c.authorize(authz.Create, authz.Topic, *t.Topic) {
 			names = append(names, *t.Topic)
 		} else {
 			denied[*t.Topic] = errTopicDenied

@@ -8,7 +8,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/troupe-mq/troupe/actors/security/audit"
 	"github.com/troupe-mq/troupe/actors/security/authz"
 	"github.com/troupe-mq/troupe/actors/supervisor"
 	"github.com/troupe-mq/troupe/raft/metadata"
@@ -22,15 +21,14 @@ func (c *Call) logMetadataChanges() {
 	case kmsg.Produce, kmsg.Fetch, kmsg.ShareFetch, kmsg.ShareAcknowledge, kmsg.OffsetCommit, kmsg.Heartbeat:
 		// No wrapper is needed.
 	default:
-		c.Cluster = &loggingCluster{Cluster: c.Cluster, from: c.requester(), request: c.auditRequest()}
+		c.Cluster = &loggingCluster{Cluster: c.Cluster, from: c.requester()}
 	}
 }
 
 // loggingCluster logs the changes that one request makes through a Cluster.
 type loggingCluster struct {
 	Cluster
-	from    requester
-	request audit.Decision // identifies the request in the audit log
+	from requester
 }
 
 // Submit implements MetadataStore.
@@ -60,32 +58,19 @@ func (l *loggingCluster) Place(ctx context.Context, r supervisor.Request) (metad
 
 // SetLogLevel implements BrokerConfig.
 func (l *loggingCluster) SetLogLevel(level string) {
-	l.from.logChange(newAdminChange("admin.log.level", "changing log level", "from", l.LogLevel(), "to", level))
+	change := newAdminChange("admin.log.level", "changing log level", "from", l.LogLevel(), "to", level)
+	l.from.logChange(change.on(authz.AlterConfigs, authz.ClusterResource))
 	l.Cluster.SetLogLevel(level)
 }
 
 func (l *loggingCluster) logOutcome(changes []adminChange, result metadata.Result, err error) {
 	for _, change := range changes {
 		if err != nil {
-			l.from.log.Warn("administrative change was not confirmed and may still be applied",
-				l.from.attrs("admin.unconfirmed", append(change.attrs, "change", change.event, "error", err)...)...)
+			l.from.logUnconfirmed(change, err)
 		} else if result.Err == nil {
 			l.from.logChange(change)
-			l.auditSettings(change)
 		}
 	}
-}
-
-// auditSettings records the old and new values of a committed change. The request's authorization
-// has a separate event, because it precedes the validation.
-func (l *loggingCluster) auditSettings(change adminChange) {
-	if len(change.settings) == 0 {
-		return
-	}
-
-	d := l.request
-	d.Operation, d.Resource, d.Allowed, d.Changes = authz.AlterConfigs, change.resource, true, change.settings
-	l.Audit().Record(d)
 }
 
 // describeCommand returns the administrative changes in a command that a handler submits.
@@ -97,7 +82,8 @@ func describeCommand(image *metadata.Image, c metadata.Command) []adminChange {
 	case c.CreatePartitions != nil:
 		change = partitionsAdded(image, c.CreatePartitions, len(c.CreatePartitions.Placement))
 	case c.DeleteTopic != nil:
-		change = newAdminChange("topic.deleted", "topic deleted", "topic", topicNameLookup(image)(c.DeleteTopic.ID))
+		name := topicNameLookup(image)(c.DeleteTopic.ID)
+		change = newAdminChange("topic.deleted", "topic deleted", "topic", name).on(authz.Delete, topicResource(name))
 	case c.AlterConfigs != nil && c.AlterConfigs.Topic != nil:
 		change = topicConfigChanged(image, c.AlterConfigs)
 	case c.AlterConfigs != nil:
@@ -111,8 +97,8 @@ func describeCommand(image *metadata.Image, c metadata.Command) []adminChange {
 	case c.AlterReplicas != nil:
 		change = replicasChanged(image, c.AlterReplicas)
 	case c.CancelMove != nil:
-		change = newAdminChange("partition.reverted", "partition reassignment canceled",
-			partitionAttrs(image, c.CancelMove.RaftGroup)...)
+		change = newAdminChange("partition.reverted", "partition reassignment canceled").
+			onPartition(image, c.CancelMove.RaftGroup)
 	case c.UpdateFeatures != nil:
 		formatUpdate := func(u metadata.FeatureUpdate) string { return fmt.Sprint(u.Name, "=", u.Level) }
 		formatCurrent := func(u metadata.FeatureUpdate) string { return fmt.Sprint(u.Name, "=", image.Feature(u.Name)) }
@@ -120,7 +106,8 @@ func describeCommand(image *metadata.Image, c metadata.Command) []adminChange {
 			"features", logList(c.UpdateFeatures.Updates, formatUpdate),
 			"previous", logList(c.UpdateFeatures.Updates, formatCurrent))
 	case c.DrainNode != nil:
-		change = newAdminChange("admin.decommission", "node decommissioning requested", "peer", c.DrainNode.Node)
+		change = newAdminChange("admin.decommission", "node decommissioning requested", "peer", c.DrainNode.Node).
+			on(authz.Alter, clusterPart(fmt.Sprint("broker ", c.DrainNode.Node)))
 	default:
 		return describeSecurityCommand(c)
 	}
@@ -128,39 +115,52 @@ func describeCommand(image *metadata.Image, c metadata.Command) []adminChange {
 }
 
 func describeSecurityCommand(c metadata.Command) (all []adminChange) {
-	add := func(event, message string, attrs ...any) { all = append(all, newAdminChange(event, message, attrs...)) }
 	switch {
 	case c.CreateACLs != nil:
-		for acls := range slices.Chunk(c.CreateACLs.ACLs, maxLoggedItems) {
-			add("acl.created", "ACLs created", "acls", logList(acls, formatLoggedACL))
-		}
+		return aclsChanged("acl.created", "ACLs created", c.CreateACLs.ACLs)
 	case c.DeleteACLs != nil:
-		for acls := range slices.Chunk(c.DeleteACLs.ACLs, maxLoggedItems) {
-			add("acl.deleted", "ACLs deleted", "acls", logList(acls, formatLoggedACL))
-		}
+		return aclsChanged("acl.deleted", "ACLs deleted", c.DeleteACLs.ACLs)
 	case c.AlterCredentials != nil:
 		for _, u := range c.AlterCredentials.Set {
-			add("user.password_set", "user password set", "user", logLabel(u.User))
+			all = append(all, userChanged("user.password_set", "user password set", u.User))
 		}
 		for _, u := range c.AlterCredentials.Delete {
-			add("user.password_deleted", "user password deleted", "user", logLabel(u.User))
+			all = append(all, userChanged("user.password_deleted", "user password deleted", u.User))
 		}
 	case c.AlterTokens != nil:
-		add("token.changed", "delegation tokens changed", "created", len(c.AlterTokens.Create),
-			"expiry_changed", len(c.AlterTokens.Expire), "deleted", len(c.AlterTokens.Delete))
+		all = append(all, newAdminChange("token.changed", "delegation tokens changed",
+			"created", len(c.AlterTokens.Create), "expiry_changed", len(c.AlterTokens.Expire),
+			"deleted", len(c.AlterTokens.Delete)))
 	}
 	return all
+}
+
+func aclsChanged(event, message string, acls []metadata.ACL) (all []adminChange) {
+	for chunk := range slices.Chunk(acls, maxLoggedItems) {
+		var resources []authz.Resource
+		for _, a := range chunk {
+			resources = append(resources, clusterPart("acl "+formatLoggedACL(a)))
+		}
+		change := newAdminChange(event, message, "acls", logList(chunk, formatLoggedACL))
+		all = append(all, change.on(authz.Alter, resources...))
+	}
+	return all
+}
+
+func userChanged(event, message, user string) adminChange {
+	return newAdminChange(event, message, "user", logLabel(user)).on(authz.Alter, clusterPart("user "+user))
 }
 
 func topicCreated(t *metadata.CreateTopic, partitions, replicas int) adminChange {
 	settings := logList(slices.Sorted(maps.Keys(t.Configs)), func(k string) string { return k + "=" + t.Configs[k] })
 	return newAdminChange("topic.created", "topic created", "topic", logLabel(t.Name), "partition_count", partitions,
-		"replication_factor", replicas, "settings", settings)
+		"replication_factor", replicas, "settings", settings).on(authz.Create, topicResource(t.Name))
 }
 
 func partitionsAdded(image *metadata.Image, c *metadata.CreatePartitions, added int) adminChange {
-	return newAdminChange("topic.partitions_added", "partitions added", "topic", topicNameLookup(image)(c.ID),
-		"from", c.From, "to", c.From+added)
+	name := topicNameLookup(image)(c.ID)
+	return newAdminChange("topic.partitions_added", "partitions added", "topic", name,
+		"from", c.From, "to", c.From+added).on(authz.Alter, topicResource(name))
 }
 
 func replicasChanged(image *metadata.Image, c *metadata.AlterReplicas) adminChange {
@@ -172,22 +172,22 @@ func replicasChanged(image *metadata.Image, c *metadata.AlterReplicas) adminChan
 		return newAdminChange("quorum.voters_changed", "metadata voters changed", "voters", nodes)
 	}
 	change := newAdminChange("partition.reassigned", "partition reassignment requested", "voters", nodes)
-	change.attrs = append(change.attrs, partitionAttrs(image, c.RaftGroup)...)
-	return change
+	return change.onPartition(image, c.RaftGroup)
 }
 
 func partitionResized(image *metadata.Image, r *supervisor.Resize) adminChange {
 	change := newAdminChange("partition.reassigned", "partition reassignment requested", "replication_factor", r.Voters)
-	change.attrs = append(change.attrs, partitionAttrs(image, r.RaftGroup)...)
-	return change
+	return change.onPartition(image, r.RaftGroup)
 }
 
-// partitionAttrs returns the log attributes of a Raft group's partition, or nil if it was deleted.
-func partitionAttrs(image *metadata.Image, id storage.RaftGroupID) []any {
-	if p := partitionByRaftGroup(image, id); p != nil {
-		return []any{"topic", p.Topic, "partition", p.Index}
+// onPartition adds a Raft group's partition to a change, unless it was deleted.
+func (c adminChange) onPartition(image *metadata.Image, id storage.RaftGroupID) adminChange {
+	p := partitionByRaftGroup(image, id)
+	if p == nil {
+		return c
 	}
-	return nil
+	c.attrs = append(c.attrs, "topic", p.Topic, "partition", p.Index)
+	return c.on(authz.Alter, topicResource(p.Topic))
 }
 
 func formatLoggedACL(a metadata.ACL) string {

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/troupe-mq/troupe/actors/component/clusterinfo"
+	"github.com/troupe-mq/troupe/actors/security/authz"
 )
 
 // logResponse logs the successful administrative changes that do not pass through the metadata log.
@@ -20,15 +21,14 @@ func (c *Call) logResponse(response kmsg.Response) {
 	case *kmsg.DeleteGroupsResponse:
 		for _, g := range r.Groups {
 			if g.ErrorCode == 0 {
-				c.requester().logChange(newAdminChange("group.deleted", "group deleted", "group", logLabel(g.Group)))
+				c.requester().logChange(groupChanged("group.deleted", "group deleted", authz.Delete, g.Group))
 			}
 		}
 	case *kmsg.DeleteShareGroupOffsetsResponse:
-		group := logLabel(c.Body.(*kmsg.DeleteShareGroupOffsetsRequest).GroupID)
+		change := offsetsDeleted(c.Body.(*kmsg.DeleteShareGroupOffsetsRequest).GroupID)
 		for _, t := range r.Topics {
 			if r.ErrorCode == 0 && t.ErrorCode == 0 {
-				c.requester().logChange(newAdminChange("group.offsets_deleted", "group offsets deleted",
-					"group", group, "topic", logLabel(t.Topic)))
+				c.requester().logChange(change.withTopics([]string{t.Topic}, "topic", logLabel(t.Topic)))
 			}
 		}
 	case *kmsg.AlterShareGroupOffsetsResponse:
@@ -56,11 +56,35 @@ func (p *changedPartitions) add(topic string, partition int32, errorCode int16) 
 	}
 }
 
-func (c *Call) logPartitionChange(p changedPartitions, event, message string, attrs ...any) {
+// logPartitionChange logs a change together with its partitions, unless it has none.
+func (c *Call) logPartitionChange(p changedPartitions, change adminChange) {
 	if len(p.names) > 0 {
-		c.requester().logChange(newAdminChange(event, message, append(attrs,
-			"topics", logList(slices.Compact(p.topics), logLabel), "partitions", logList(p.names, logLabel))...))
+		topics := slices.Compact(p.topics)
+		c.requester().logChange(change.withTopics(topics,
+			"topics", logList(topics, logLabel), "partitions", logList(p.names, logLabel)))
 	}
+}
+
+// withTopics returns a copy of a change with further resources and log attributes.
+func (c adminChange) withTopics(topics []string, attrs ...any) adminChange {
+	c.attrs = slices.Concat(c.attrs, attrs)
+	c.resources = slices.Clone(c.resources)
+	for _, name := range topics {
+		c.resources = append(c.resources, topicResource(name))
+	}
+	return c
+}
+
+func groupChanged(event, message string, o authz.Operation, group string) adminChange {
+	return newAdminChange(event, message, "group", logLabel(group)).on(o, groupResource(group))
+}
+
+func offsetsSet(group string) adminChange {
+	return groupChanged("group.offsets_set", "group offsets set by a non-member", authz.Alter, group)
+}
+
+func offsetsDeleted(group string) adminChange {
+	return groupChanged("group.offsets_deleted", "group offsets deleted", authz.Delete, group)
 }
 
 // logOffsetsSet logs commits by non-members. An offset reset is indistinguishable from a commit by a
@@ -93,13 +117,12 @@ func (c *Call) logOffsetsSet(r *kmsg.OffsetCommitResponse) {
 			changed.add(t.Topic, p.Partition, p.ErrorCode)
 		}
 	}
+	change := offsetsSet(request.Group)
 	if isSkip {
-		c.logPartitionChange(changed, "group.records_skipped", "records skipped for a group",
-			"group", logLabel(request.Group))
-		return
+		change = groupChanged("group.records_skipped", "records skipped for a group", authz.Alter, request.Group)
 	}
-	c.logPartitionChange(changed, "group.offsets_set", "group offsets set by a non-member",
-		"group", logLabel(request.Group))
+	change.isRoutine = true
+	c.logPartitionChange(changed, change)
 }
 
 func (c *Call) logShareOffsetsSet(r *kmsg.AlterShareGroupOffsetsResponse) {
@@ -109,8 +132,7 @@ func (c *Call) logShareOffsetsSet(r *kmsg.AlterShareGroupOffsetsResponse) {
 			changed.add(t.Topic, p.Partition, cmp.Or(r.ErrorCode, p.ErrorCode))
 		}
 	}
-	c.logPartitionChange(changed, "group.offsets_set", "group offsets set by a non-member",
-		"group", logLabel(c.Body.(*kmsg.AlterShareGroupOffsetsRequest).GroupID))
+	c.logPartitionChange(changed, offsetsSet(c.Body.(*kmsg.AlterShareGroupOffsetsRequest).GroupID))
 }
 
 func (c *Call) logOffsetsDeleted(r *kmsg.OffsetDeleteResponse) {
@@ -120,8 +142,7 @@ func (c *Call) logOffsetsDeleted(r *kmsg.OffsetDeleteResponse) {
 			changed.add(t.Topic, p.Partition, cmp.Or(r.ErrorCode, p.ErrorCode))
 		}
 	}
-	c.logPartitionChange(changed, "group.offsets_deleted", "group offsets deleted",
-		"group", logLabel(c.Body.(*kmsg.OffsetDeleteRequest).Group))
+	c.logPartitionChange(changed, offsetsDeleted(c.Body.(*kmsg.OffsetDeleteRequest).Group))
 }
 
 func (c *Call) logRecordsDeleted(r *kmsg.DeleteRecordsResponse) {
@@ -131,7 +152,8 @@ func (c *Call) logRecordsDeleted(r *kmsg.DeleteRecordsResponse) {
 			changed.add(t.Topic, p.Partition, p.ErrorCode)
 		}
 	}
-	c.logPartitionChange(changed, "topic.records_deleted", "records deleted on request")
+	change := newAdminChange("topic.records_deleted", "records deleted on request")
+	c.logPartitionChange(changed, change.on(authz.Delete))
 }
 
 func (c *Call) logLeadersElected(r *kmsg.ElectLeadersResponse) {
@@ -141,7 +163,7 @@ func (c *Call) logLeadersElected(r *kmsg.ElectLeadersResponse) {
 			changed.add(t.Topic, p.Partition, cmp.Or(r.ErrorCode, p.ErrorCode))
 		}
 	}
-	c.logPartitionChange(changed, "leader.elected", "preferred leaders elected on request")
+	c.logPartitionChange(changed, newAdminChange("leader.elected", "preferred leaders elected on request"))
 }
 
 func (c *Call) logMarkersWritten(r *kmsg.WriteTxnMarkersResponse) {
@@ -152,8 +174,8 @@ func (c *Call) logMarkersWritten(r *kmsg.WriteTxnMarkersResponse) {
 				changed.add(t.Topic, p.Partition, p.ErrorCode)
 			}
 		}
-		c.logPartitionChange(changed, "transaction.force_ended", "transaction ended by an administrative marker",
-			"producer_id", m.ProducerID)
+		c.logPartitionChange(changed, newAdminChange("transaction.force_ended",
+			"transaction ended by an administrative marker", "producer_id", m.ProducerID))
 	}
 }
 
@@ -161,6 +183,8 @@ func transactionAborted(id string, t kmsg.DescribeTransactionsResponseTransactio
 	topics := logList(t.Topics, func(t kmsg.DescribeTransactionsResponseTransactionStateTopic) string {
 		return t.Topic
 	})
-	return newAdminChange("transaction.aborted", "aborting open transaction because its ID was reinitialized",
+	change := newAdminChange("transaction.aborted", "aborting open transaction because its ID was reinitialized",
 		"transactional_id", id, "producer_id", t.ProducerID, "topics", topics)
+	change.isRoutine = true
+	return change.on(authz.Alter, authz.Resource{Kind: authz.TransactionalID, Name: id})
 }

@@ -15,9 +15,8 @@ import (
 // withSettings adds the old and new values of a resource's settings to a change.
 func (c adminChange) withSettings(resource authz.Resource, settings []configdef.Change) adminChange {
 	c.attrs = append(c.attrs, configdef.ChangeAttrs(settings)...)
-	c.resource = resource
 	c.settings = settings
-	return c
+	return c.on(authz.AlterConfigs, resource)
 }
 
 func topicConfigChanged(image *metadata.Image, c *metadata.AlterConfigs) adminChange {
@@ -28,8 +27,7 @@ func topicConfigChanged(image *metadata.Image, c *metadata.AlterConfigs) adminCh
 
 	change := newAdminChange("topic.config_changed", "topic configuration changed",
 		"topic", t.Name, "replace_all", c.Replace)
-	return change.withSettings(authz.Resource{Kind: authz.Topic, Name: t.Name},
-		configdef.Changes(t.Configs, c.Set, c.Replace))
+	return change.withSettings(topicResource(t.Name), configdef.Changes(t.Configs, c.Set, c.Replace))
 }
 
 func brokerConfigChanged(image *metadata.Image, c *metadata.AlterConfigs) adminChange {
@@ -46,8 +44,7 @@ func brokerConfigChanged(image *metadata.Image, c *metadata.AlterConfigs) adminC
 
 func groupConfigChanged(image *metadata.Image, c *metadata.AlterGroup) adminChange {
 	change := newAdminChange("group.config_changed", "group configuration changed", "group", logLabel(c.Group))
-	return change.withSettings(authz.Resource{Kind: authz.Group, Name: c.Group},
-		configdef.Changes(image.GroupConfigs[c.Group], c.Set, c.Replace))
+	return change.withSettings(groupResource(c.Group), configdef.Changes(image.GroupConfigs[c.Group], c.Set, c.Replace))
 }
 
 func subscriptionChanged(image *metadata.Image, c *metadata.AlterClientMetrics) adminChange {
@@ -94,6 +91,3 @@ func quotaName(e metadata.QuotaEntity) string {
 	}
 	return name
 }
-
-// clusterPart names an object that has no ACLs of its own in the audit log.
-func clusterPart(name string) authz.Resource { return authz.Resource{Kind: authz.Cluster, Name: name} }

@@ -178,6 +178,12 @@ func (c *Call) isAllowedOnCluster(o authz.Operation) bool {
 	return c.isAllowed(o, authz.ClusterResource.Kind, authz.ClusterResource.Name)
 }
 
+// authorizeByCluster reports whether the permission for o on the cluster authorizes the request. It
+// audits only that outcome, because the caller otherwise checks an alternative permission.
+func (c *Call) authorizeByCluster(o authz.Operation) bool {
+	return c.isAllowedOnCluster(o) && c.AuthorizeCluster(o) == nil
+}
+
 // AuthorizeCluster returns CLUSTER_AUTHORIZATION_FAILED unless the client may perform o on the
 // cluster.
 func (c *Call) AuthorizeCluster(o authz.Operation) *protocol.Error {

@@ -78,7 +78,7 @@ func createTopic(
 	out.ReplicationFactor = -1
 
 	n, err := parseNewTopic(t, duplicate)
-	if !duplicate && !c.isAllowedOnCluster(authz.Create) && !c.authorize(authz.Create, authz.Topic, t.Topic) {
+	if !duplicate && !c.authorizeByCluster(authz.Create) && !c.authorize(authz.Create, authz.Topic, t.Topic) {
 		err = errTopicDenied
 	}
 	if requestErr != nil && err != errTopicDenied {

@@ -105,7 +105,7 @@ func (c *Call) findDeletableTopic(want kmsg.DeleteTopicsRequestTopic) (*metadata
 
 	var t *metadata.Topic
 	var err *protocol.Error
-	if c.isAllowedOnCluster(authz.Delete) {
+	if c.authorizeByCluster(authz.Delete) {
 		t, err = c.uncheckedTopic(name, want.TopicID, byID)
 	} else if t, err = c.Topic(name, want.TopicID, byID, authz.Describe); err == nil {
 		t, err = c.Topic(t.Name, t.ID, false, authz.Delete)

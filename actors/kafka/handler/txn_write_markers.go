@@ -54,7 +54,7 @@ func writeTxnMarkers(c *Call) {
 
 // authorizeWriteTxnMarkers requires Alter or ClusterAction on the cluster.
 func (c *Call) authorizeWriteTxnMarkers() *protocol.Error {
-	if c.isAllowedOnCluster(authz.Alter) {
+	if c.authorizeByCluster(authz.Alter) {
 		return nil
 	}
 	return c.AuthorizeCluster(authz.ClusterAction)

@@ -1,5 +1,5 @@
-// Package audit logs authorization decisions to a dedicated file, one OCSF API Activity event per
-// line.
+// Package audit logs authorization decisions and administrative changes to a dedicated file, one
+// OCSF API Activity event per line.
 //
 // Denials are always logged, and allowed requests only for the configured operations. Logging never
 // blocks on the file. Events above the rate limits are dropped and counted. Each client address has
@@ -52,8 +52,19 @@ type Decision struct {
 	Operation authz.Operation
 	Resource  authz.Resource
 	Allowed   bool
-	// Changes is set for the additional event that follows a committed change of settings.
-	Changes []configdef.Change
+	// Change is set for the additional event that follows an administrative change. It replaces
+	// Resource.
+	Change *Change
+	// IsExempt skips the rate limits, which would omit part of a large administrative change.
+	IsExempt bool
+}
+
+// Change describes an administrative change.
+type Change struct {
+	Event         string // name of the node log's event, such as topic.deleted
+	Resources     []authz.Resource
+	Settings      []configdef.Change
+	IsUnconfirmed bool // the change was submitted, and may have been committed
 }
 
 // Log is an audit log. It is safe for concurrent use, and a nil Log discards all decisions.
@@ -109,9 +120,7 @@ func (l *Log) Record(d Decision) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 
-	// One request can change thousands of topics. The rate of metadata commits limits its events.
-	isExempt := len(d.Changes) > 0
-	isAdmitted := isExempt || l.allowEvent(preauth.SourcePrefix(d.Client.Host), now.Unix())
+	isAdmitted := d.IsExempt || l.allowEvent(preauth.SourcePrefix(d.Client.Host), now.Unix())
 	if l.closed || !isAdmitted {
 		l.dropped++
 		l.totalDropped.Add(1)

@@ -181,10 +181,11 @@ func TestNamesTruncated(t *testing.T) {
 	}
 }
 
-func TestSettingChangesAreNotRateLimited(t *testing.T) {
+func TestExemptChangesAreNotRateLimited(t *testing.T) {
 	l, file := openTestLog(t, authz.AlterConfigs)
 	d := newDecision(1, authz.AlterConfigs, true)
-	d.Changes = []configdef.Change{{Name: "retention.ms", New: new("1")}}
+	d.IsExempt = true
+	d.Change = &Change{Settings: []configdef.Change{{Name: "retention.ms", New: new("1")}}, IsUnconfirmed: true}
 	const count = 10 * maxClientEventsPerSecond
 	for range count {
 		l.Record(d)
@@ -194,7 +195,9 @@ func TestSettingChangesAreNotRateLimited(t *testing.T) {
 	if len(lines) != count {
 		t.Fatalf("got %d events, want %d", len(lines), count)
 	}
-	if want := `"changes":[{"name":"retention.ms","old":null,"new":"1"}]`; !bytes.Contains(lines[0], []byte(want)) {
-		t.Errorf("got %s, want %s", lines[0], want)
+	for _, want := range []string{`"changes":[{"name":"retention.ms","old":null,"new":"1"}]`, `"status_id":0`} {
+		if !bytes.Contains(lines[0], []byte(want)) {
+			t.Errorf("got %s, want %s", lines[0], want)
+		}
 	}
 }

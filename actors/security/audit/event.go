@@ -1,6 +1,7 @@
 package audit
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/troupe-mq/troupe/actors/security/authz"
@@ -68,6 +69,7 @@ type product struct {
 type unmapped struct {
 	Node    int32           `json:"node"`
 	Dropped int             `json:"dropped,omitempty"` // decisions dropped since the previous event
+	Event   string          `json:"event,omitempty"`   // see Change.Event
 	Changes []settingChange `json:"changes,omitempty"`
 }
 
@@ -83,6 +85,7 @@ const (
 	applicationActivity = 6
 	apiActivity         = 6003
 	informational       = 1
+	unknownStatus       = 0
 	success             = 1
 	failure             = 2
 	otherActivity       = 99
@@ -104,13 +107,20 @@ func (l *Log) newEvent(d Decision, now time.Time) event {
 		activity = otherActivity
 	}
 
+	change := cmp.Or(d.Change, &Change{Resources: []authz.Resource{d.Resource}})
 	decision, status := "allowed", success
 	if !d.Allowed {
 		decision, status = "denied", failure
+	} else if change.IsUnconfirmed {
+		status = unknownStatus
 	}
 
+	var resources []resource
+	for _, r := range change.Resources {
+		resources = append(resources, resource{Name: protocol.SanitizeLabel(r.Name), Type: r.Kind.String()})
+	}
 	var changes []settingChange
-	for _, c := range d.Changes {
+	for _, c := range change.Settings {
 		changes = append(changes, settingChange(c))
 	}
 
@@ -129,11 +139,11 @@ func (l *Log) newEvent(d Decision, now time.Time) event {
 		},
 		API:       api{Operation: protocol.SanitizeLabel(d.API), Service: namedObject{Name: d.Service}},
 		Source:    endpoint{IP: d.Client.Host.String()},
-		Resources: []resource{{Name: protocol.SanitizeLabel(d.Resource.Name), Type: d.Resource.Kind.String()}},
+		Resources: resources,
 		Metadata: metadata{
 			Version: "1.1.0",
 			Product: product{Name: "Troupe", Vendor: "Troupe", Version: l.options.Version},
 		},
-		Unmapped: &unmapped{Node: l.options.Node, Dropped: l.dropped, Changes: changes},
+		Unmapped: &unmapped{Node: l.options.Node, Dropped: l.dropped, Event: change.Event, Changes: changes},
 	}
 }

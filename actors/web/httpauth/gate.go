@@ -383,6 +383,8 @@ func (g *Gate) auditResource(r *http.Request, v Caller, o authz.Operation, resou
 	if v.IsAdmin {
 		v.Principal = adminPrincipal
 	}
+
+	isChange := o == authz.Alter || o == authz.AlterConfigs || o == authz.Delete
 	g.options.Audit.Record(audit.Decision{
 		Client:    v.Client,
 		Service:   "HTTP",
@@ -390,6 +392,7 @@ func (g *Gate) auditResource(r *http.Request, v Caller, o authz.Operation, resou
 		Operation: o,
 		Resource:  resource,
 		Allowed:   denial == nil,
+		IsExempt:  denial == nil && isChange,
 	})
 }
 
