@@ -127,7 +127,7 @@ func (s *Service) Create(ctx context.Context, name string, d Definition) error {
 	if d.Source == nil || d.Options == nil {
 		return invalidf("a mirror requires a source and options")
 	}
-	if err := cmp.Or(checkOptions(*d.Options), s.checkOverrides(*d.Options), checkCA(d.Source)); err != nil {
+	if err := cmp.Or(checkOptions(*d.Options), s.checkOverrides(name, *d.Options), checkCA(d.Source)); err != nil {
 		return err
 	}
 
@@ -241,7 +241,7 @@ func (s *Service) Update(ctx context.Context, name string, d Definition) error {
 
 	change := metadata.AlterMirror{Source: d.Source}
 	if d.Options != nil {
-		if err := cmp.Or(checkOptions(*d.Options), s.checkOverrides(*d.Options)); err != nil {
+		if err := cmp.Or(checkOptions(*d.Options), s.checkOverrides(name, *d.Options)); err != nil {
 			return err
 		}
 		change.Options = new(*d.Options)

@@ -188,6 +188,7 @@ func (f *fetcher) prepareCommit(ctx context.Context, t *task, result source.Fetc
 		}
 	}
 
+	t.refreshTopic(f.node.Image()) // It may have been protected while the fetch waited.
 	request, needed := t.planImport(result, f.mirror.Options, now.UnixMilli())
 	if err := f.guardGaps(ctx, t, &request, now); err != nil {
 		t.fail(err)
@@ -402,6 +403,7 @@ func (f *fetcher) resolveOutOfRange(ctx context.Context, tasks []*task) {
 		}
 
 		t.sourceEnd = end.Offset
+		t.refreshTopic(f.node.Image()) // mayRestart depends on its protection.
 		switch {
 		case start.Offset > t.fetchOffset() && t.mayRestart(f.mirror.Options):
 			t.startAt = start.Offset

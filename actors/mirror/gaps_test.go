@@ -117,3 +117,13 @@ func TestLocalRetentionFollowsLowerSourceRetention(t *testing.T) {
 		}
 	}
 }
+
+func TestOvertakenProtectedPartitionDoesNotRestart(t *testing.T) {
+	task := newTask(10, "delete")
+	task.topic.Configs["troupe.deletion.protection"] = "true"
+	for _, task.view.Import.Cursor.CaughtUp = range []bool{false, true} {
+		if task.mayRestart(following) {
+			t.Errorf("caught up %t: a protected partition may discard its records", task.view.Import.Cursor.CaughtUp)
+		}
+	}
+}

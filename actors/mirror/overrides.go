@@ -17,15 +17,16 @@ func overridesRetention(o metadata.MirrorOptions) bool {
 	return o.TopicConfigs["retention.ms"] != "" || o.TopicConfigs["retention.bytes"] != ""
 }
 
-// followsLogStart reports whether the source's deletions are copied. They would otherwise undo a
-// longer retention.
-func followsLogStart(o metadata.MirrorOptions) bool {
-	return o.FollowLogStart && !overridesRetention(o)
+// followsLogStart reports whether the source's deletions are copied to t. They must not undo a
+// longer retention or a deletion protection.
+func followsLogStart(o metadata.MirrorOptions, t *metadata.Topic) bool {
+	return o.FollowLogStart && !overridesRetention(o) && !t.IsProtected()
 }
 
-// checkOverrides validates the options that depend on the destination cluster.
-func (s *Service) checkOverrides(o metadata.MirrorOptions) error {
-	switch nodes := len(s.node.Image().Nodes); {
+// checkOverrides validates the options of the named mirror that depend on the destination cluster.
+func (s *Service) checkOverrides(mirror string, o metadata.MirrorOptions) error {
+	image := s.node.Image()
+	switch nodes := len(image.Nodes); {
 	case o.StartTimeMS < 0 || o.StartTimeMS > s.node.Now().Add(maxClockSkew).UnixMilli():
 		return invalidf("the start time must be between 1970 and the current time")
 	case o.ReplicationFactor < 0 || o.ReplicationFactor > nodes:
@@ -33,13 +34,22 @@ func (s *Service) checkOverrides(o metadata.MirrorOptions) error {
 	}
 
 	for _, name := range slices.Sorted(maps.Keys(o.TopicConfigs)) {
-		switch v, err := topicadmin.ParseSetting(s.node.Image(), name, o.TopicConfigs[name]); {
+		switch v, err := topicadmin.ParseSetting(image, name, o.TopicConfigs[name]); {
 		case err != nil:
 			return err
 		case name == "cleanup.policy":
 			return invalidf("cleanup.policy cannot be overridden, because the copy would lose records or keys")
+		case name == configdef.DeletionProtection && !v.Bool():
+			return invalidf("a mirror cannot remove %s: use `troupe topic alter`", name)
 		case name == "remote.storage.enable" && v.Bool() && !s.hasTiering():
 			return invalidf("tiered storage is disabled on this cluster: set object.store.url on all nodes")
+		}
+	}
+
+	for _, t := range image.MirrorTopics(mirror) {
+		err := image.CheckOverridesRetainRecords(t, withOverrides(t.Configs, o.TopicConfigs))
+		if err != nil && t.Mirror.Active() {
+			return err
 		}
 	}
 	return nil

@@ -84,7 +84,8 @@ func (t *task) fetchOffset() int64 { return max(t.startAt, t.position()) }
 // and their successors. Retaining them would leave a gap that can hide tombstones and markers.
 func (t *task) mayRestart(o metadata.MirrorOptions) bool {
 	initialCopy := !t.view.Import.Cursor.CaughtUp && t.view.Import.Base == 0
-	return followsLogStart(o) || initialCopy || t.view.LogStart == t.view.HighWatermark
+	isEmpty := t.view.LogStart == t.view.HighWatermark
+	return isEmpty || followsLogStart(o, t.topic) || (initialCopy && !t.topic.IsProtected())
 }
 
 // checkSourceRetainsPosition returns an error if a successful fetch began below the source's log
@@ -136,7 +137,7 @@ func (t *task) planImport(
 		c.Skipped += t.startAt - t.position()
 		c.SkippedFrom, c.SkippedTo = t.position(), t.startAt
 		t.syncedAt = now
-	case followsLogStart(o):
+	case followsLogStart(o, t.topic):
 		r.LogStart = max(0, min(f.LogStart, t.view.HighWatermark))
 	}
 

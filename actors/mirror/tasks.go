@@ -63,6 +63,9 @@ type task struct {
 	missingSince time.Time
 }
 
+// refreshTopic updates the task's topic, unless it was deleted.
+func (t *task) refreshTopic(image *metadata.Image) { t.topic = cmp.Or(image.ByID[t.topic.ID], t.topic) }
+
 // updateTasks matches the tasks to the partitions that this node leads.
 func (w *worker) updateTasks() {
 	previous := make(map[storage.RaftGroupID]*task, len(w.tasks))
@@ -104,7 +107,7 @@ func (w *worker) tryPrepare(t *task, now time.Time) bool {
 		return false
 	}
 
-	t.topic = cmp.Or(w.node.Image().ByID[t.topic.ID], t.topic)
+	t.refreshTopic(w.node.Image())
 	t.view = t.ref.View()
 	return t.topic.Mirror.Active() && t.view.Role == replica.Leader && t.view.Epoch == t.epoch
 }

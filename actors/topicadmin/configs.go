@@ -3,7 +3,6 @@ package topicadmin
 import (
 	"cmp"
 	"context"
-	"maps"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -14,26 +13,33 @@ import (
 )
 
 // AlterConfigs validates a change to t's settings, and commits it unless validateOnly is set. It
-// returns metadata.ErrConfigConflict if a setting in change.Precondition has changed concurrently.
+// returns metadata.ErrConfigConflict if a setting that it has read, or one in change.Precondition,
+// has changed concurrently. A replacement retains the deletion protection unless it names it.
 func AlterConfigs(
 	ctx context.Context, c Cluster, t *metadata.Topic, change metadata.AlterConfigs, validateOnly bool,
 ) error {
 	change.Topic = &t.ID
-	change.Set = maps.Clone(change.Set)
-	for name, text := range change.Set {
-		if text == nil {
-			continue // MirrorMaker deletes all settings that have default values at the source, even unknown ones.
-		}
-		v, err := ParseSetting(c.Image(), name, *text)
-		if err != nil {
-			return err
-		}
-		change.Set[name] = new(v.Text())
+	set := make(map[string]*string, len(change.Set))
+	if change.Replace && t.IsProtected() {
+		set[configdef.DeletionProtection] = new("true")
 	}
+	for name, text := range change.Set {
+		// MirrorMaker deletes all settings that have default values at the source, even unknown ones.
+		if text != nil {
+			v, err := ParseSetting(c.Image(), name, *text)
+			if err != nil {
+				return err
+			}
+			text = new(v.Text())
+		}
+		set[name] = text
+	}
+	change.Set = set
 
 	after := metadata.MergeConfigs(t.Configs, change.Set, change.Replace)
 	recorder := &settingRecorder{Cluster: c}
-	if err := cmp.Or(checkConfigs(recorder, t.Name, t, after), checkSchemasConfigs(c, t, after)); err != nil {
+	if err := cmp.Or(checkConfigs(recorder, t.Name, t, after), checkSchemasConfigs(c, t, after),
+		c.Image().CheckOverridesRetainRecords(t, after)); err != nil {
 		return err
 	}
 	if err := checkSchemaValidation(c, t.Configs, after); err != nil && !t.Mirror.Active() {
@@ -42,11 +48,12 @@ func AlterConfigs(
 
 	// The checks read t from a local image, so two concurrent changes could each be valid and
 	// combine to an invalid result. The precondition makes this change conditional on the settings
-	// that the checks have read. A replacement retains no earlier override, so it needs none.
-	if change.Precondition == nil && !change.Replace {
+	// that the checks have read. A replacement retains only the protection.
+	if change.Precondition == nil {
 		change.Precondition = metadata.ConfigPrecondition{}
 	}
-	if err := checkRetentionPolicy(c, t, after, change.Precondition); err != nil {
+	change.Precondition.Record(t.Configs, configdef.DeletionProtection)
+	if err := checkRetentionPolicy(c, t, after, change); err != nil {
 		return err
 	}
 

@@ -99,9 +99,10 @@ func (n *NewTopic) checkPolicy(c Cluster) *protocol.Error {
 }
 
 // checkRetentionPolicy applies the topic policy to t's new overrides. It records the settings that
-// it reads in a non-nil precondition, so that concurrent changes cannot combine to a violation.
+// an incremental change reads in its precondition, so that concurrent changes cannot combine to a
+// violation.
 func checkRetentionPolicy(
-	c Cluster, t *metadata.Topic, configs map[string]string, precondition metadata.ConfigPrecondition,
+	c Cluster, t *metadata.Topic, configs map[string]string, change metadata.AlterConfigs,
 ) *protocol.Error {
 	for _, q := range []quantity{retentionMS, retentionBytes} {
 		low, high := q.limits(c)
@@ -115,9 +116,9 @@ func checkRetentionPolicy(
 		if err := q.check(c, t.Name, before, after); err != nil {
 			return err
 		}
-		if precondition != nil {
-			precondition.Record(t.Configs, "cleanup.policy")
-			precondition.Record(t.Configs, string(q))
+		if !change.Replace {
+			change.Precondition.Record(t.Configs, "cleanup.policy")
+			change.Precondition.Record(t.Configs, string(q))
 		}
 	}
 	return nil

@@ -29,8 +29,6 @@ func checkTieringConfig(c Cluster, current *metadata.Topic, configs map[string]s
 			"data. If you want to keep the remote data and turn to read only, please set "+
 			"`remote.storage.enable=true,remote.log.copy.disable=true`. If you want to disable remote storage and "+
 			"delete all remote data, please set `remote.storage.enable=false,remote.log.delete.on.disable=true`.")
-	case wasEnabled && !tier.Enabled && c.TopicSetting(current, configdef.DeletionProtection).Bool():
-		return configdef.DeletionProtectedError(current.Name) // The change deletes the remote records.
 	case !tier.Enabled:
 		return nil
 	case checkTieringAvailable(c) != nil:

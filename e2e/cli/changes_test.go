@@ -1,15 +1,11 @@
 package cli
 
 import (
-	"errors"
 	"os"
 	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
-
-	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/troupe-mq/troupe/e2e/internal/inprocess"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
@@ -37,42 +33,6 @@ func guideCommands(t *testing.T, heading string) (lines []string) {
 		lines = append(lines, match[1])
 	}
 	return lines
-}
-
-func TestDeletionProtectionCoversEveryCommand(t *testing.T) {
-	t.Setenv("TROUPE_PROFILES", filepath.Join(t.TempDir(), "profiles.yaml"))
-	s := shell{t: t, cluster: inprocess.Start(t)}
-	guide := guideCommands(t, "Find and prevent changes")
-	protect, unprotect := guide[0], guide[1]
-	const rejected = "topic orders and its records are protected from deletion"
-	s.checkCommands(
-		expect{line: "topic create orders other --partitions 1"},
-		expect{line: "produce orders a", err: "1 record"},
-		expect{line: protect},
-		expect{line: "topic delete orders", err: rejected, code: 1},
-		expect{line: "topic delete other orders --yes", err: rejected, code: 1},
-		expect{line: "topic trim orders --to end --yes", err: rejected, code: 1},
-		expect{line: applyStdin + "--prune topics --allow data-loss", in: "topics: [{name: a}]", err: rejected, code: 1},
-		expect{line: "topic list", out: "other"},
-	)
-
-	// Other clients do not check the setting first.
-	admin := kadm.NewClient(s.client())
-	if r, err := admin.DeleteTopic(t.Context(), "orders"); !strings.Contains(r.ErrMessage, rejected) {
-		t.Errorf("DeleteTopics: got %v with message %q, want %q", err, r.ErrMessage, rejected)
-	}
-	trimmed, err := admin.DeleteRecords(t.Context(), kadm.Offsets{"orders": {0: {Topic: "orders", At: 1}}})
-	if err := errors.Join(err, trimmed.Error()); !errors.Is(err, kerr.PolicyViolation) {
-		t.Errorf("DeleteRecords: got %v, want POLICY_VIOLATION", err)
-	}
-
-	s.checkCommands(
-		expect{line: "consume orders --exit", out: "a"},
-		expect{line: unprotect},
-		expect{line: "topic trim orders --to end --yes"},
-		expect{line: "topic delete orders --yes", out: "orders deleted"},
-	)
-	s.awaitLog(`topic.config_changed.*orders.*protection=\(default\).*previous.*protection=true.*principal`)
 }
 
 func TestFailedKafkaLoginIsAnEvent(t *testing.T) {

@@ -18,7 +18,8 @@ type Setting struct {
 	Doc     string
 	// Broker names the broker setting that supplies this topic or group setting's default, if any.
 	Broker string
-	// ReadOnly broker settings are given when the node is started and cannot be altered.
+	// ReadOnly broker settings are given when the node is started and cannot be altered. A ReadOnly
+	// topic setting can be altered, and is only described as read-only.
 	ReadOnly bool
 	// Support classifies the setting. Unless it is Implemented, Doc states the reason.
 	Support Support

@@ -21,7 +21,18 @@ const DeletionProtection = "troupe.deletion.protection"
 // DeletionProtectedError returns the rejection of a deletion from a topic with DeletionProtection.
 func DeletionProtectedError(topic string) *protocol.Error {
 	return protocol.Errorf(kerr.PolicyViolation, "topic %s and its records are protected from deletion: to remove "+
-		"the protection, run `troupe topic alter %[1]s --unset %s`", topic, DeletionProtection)
+		"the protection, run `troupe topic alter %[1]s --unset %s --yes`", topic, DeletionProtection)
+}
+
+// deletionProtectionSetting defines DeletionProtection. No tool copies it to another cluster, where
+// an unprotected source would remove a local protection, and Kafka would reject the topic: a mirror
+// omits it, and MirrorMaker 2 skips read-only settings.
+func deletionProtectionSetting() Setting {
+	s := restorable(boolSetting(DeletionProtection, "false", "",
+		"Whether to reject requests and changes of settings that delete the topic or its records. The existing "+
+			"retention and compaction continue. Requires troupe.version 2. Troupe only."))
+	s.ReadOnly = true
+	return s
 }
 
 // TopicSettings lists Kafka 4's topic settings and Troupe's extensions, sorted by name.
@@ -146,10 +157,7 @@ var TopicSettings = []Setting{
 	portable(longest(longSetting("segment.ms", "604800000", "log.roll.ms", 1, maxLong,
 		"Age in milliseconds after which the active segment becomes eligible for log "+
 			"compaction or upload. Troupe's segments are logical ranges, not files."))),
-	// A mirror does not copy it, because an unprotected source would remove a local protection.
-	restorable(boolSetting(DeletionProtection, "false", "",
-		"Whether to reject requests that delete the topic or its records. Retention and compaction continue. "+
-			"Requires troupe.version 2. Troupe only.")),
+	deletionProtectionSetting(),
 	portable(schemaSubjectsSetting("key")),
 	portable(schemaValidationSetting("key")),
 	siteSpecific(leaderRacksSetting()),

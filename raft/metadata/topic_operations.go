@@ -6,7 +6,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/troupe-mq/troupe/protocol"
-	"github.com/troupe-mq/troupe/protocol/configdef"
 )
 
 // TopicOperation is a change that a topic can reject because of its purpose or state.
@@ -92,16 +91,6 @@ func (t *Topic) checkNotCompactOnly() *protocol.Error {
 			"records of topic %s cannot be deleted: its cleanup.policy is compact", t.Name)
 	}
 	return nil
-}
-
-// CheckNotProtected returns POLICY_VIOLATION if t has deletion protection. Commands may call it on
-// apply, because the setting has no broker default and cannot be stored below
-// LevelDeletionProtection.
-func (t *Topic) CheckNotProtected() *protocol.Error {
-	if t.Configs[configdef.DeletionProtection] != "true" {
-		return nil
-	}
-	return configdef.DeletionProtectedError(t.Name)
 }
 
 // checkSchemasDeletable rejects the schema registry's topic unless its deletion has been enabled. A

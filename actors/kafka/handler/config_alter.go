@@ -23,8 +23,8 @@ import (
 // alterTimeoutMS is the timeout for configuration changes, whose requests have no timeout field.
 const alterTimeoutMS = 30_000
 
-// maxAlterAttempts limits the attempts at an incremental change. An attempt conflicts only if
-// another change succeeds, so up to this many concurrent changes to one setting all succeed.
+// maxAlterAttempts limits the attempts at a change. An attempt conflicts only if another change
+// succeeds, so up to this many concurrent changes to one setting all succeed.
 const maxAlterAttempts = 64
 
 var (
@@ -57,8 +57,10 @@ func alterConfigs(c *Call) {
 
 			err := c.checkAlterable(newConfigResourceKey(want.ResourceType, want.ResourceName), counts, syncErr)
 			if err == nil {
-				err = c.applyConfigChange(ctx, want.ResourceType, want.ResourceName,
-					configChange{set: set, replace: true, validateOnly: request.ValidateOnly})
+				change := configChange{set: set, replace: true, validateOnly: request.ValidateOnly}
+				err = retryConflicts(func() error {
+					return c.applyConfigChange(ctx, want.ResourceType, want.ResourceName, change)
+				})
 			}
 
 			out := kmsg.NewAlterConfigsResponseResource()
@@ -153,12 +155,15 @@ func (c *Call) incrementalAlter(
 		return alterLogger(c.Cluster, want, validateOnly)
 	}
 
-	// Append and subtract compute a list from the local image, which a concurrent change can make
-	// outdated before the command commits. The command then fails its precondition instead of
-	// overwriting that change, and the next attempt reads the list again.
+	return retryConflicts(func() error { return c.tryIncrementalAlter(ctx, want, validateOnly) })
+}
+
+// retryConflicts repeats an attempt that computes a change from the local image, which a concurrent
+// change can make outdated before the command commits. The command then fails its precondition
+// instead of overwriting that change, and the next attempt reads the image again.
+func retryConflicts(attempt func() error) error {
 	for range maxAlterAttempts {
-		err := c.tryIncrementalAlter(ctx, want, validateOnly)
-		if !errors.Is(err, metadata.ErrConfigConflict) {
+		if err := attempt(); !errors.Is(err, metadata.ErrConfigConflict) {
 			return err
 		}
 	}
@@ -252,16 +257,19 @@ func (c *Call) applyConfigChange(
 		}
 	}
 
-	if err := cmp.Or(checkUnknownSettingLimits(c.Cluster.Image(), target, change.set),
+	image := c.Cluster.Image()
+	after := metadata.MergeConfigs(image.NodeConfigs[target.node], change.set, change.replace)
+	if err := cmp.Or(checkUnknownSettingLimits(image, target, change.set),
+		image.CheckDefaultsRetainRecords(target.node, after),
 		checkPlacementSettings(ctx, c.Cluster, target.node, change.set),
-		checkListenerLimits(c.Cluster.Image(), target.node, change.set),
+		checkListenerLimits(image, target.node, change.set),
 		checkAddressLimits(c.Cluster, target.node, change)); err != nil {
 		return err
 	}
 
 	command.Node = &target.node
 	if change.replace {
-		command.Set = withAppliedFiles(change.set, c.Cluster.Image().NodeConfigs[target.node])
+		command.Set = withAppliedFiles(change.set, image.NodeConfigs[target.node])
 	}
 	return c.commitBrokerChange(ctx, &command, change)
 }

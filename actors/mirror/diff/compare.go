@@ -74,7 +74,7 @@ func (c *comparison) compareLogs() {
 			blocking := phase == Cutover || (phase == Copying && !c.FollowLogStart)
 			c.Addf(DeletedRecords, blocking, k.String(),
 				"the destination retains offsets %d to %d, which the source deleted: `troupe mirror update "+
-					"--follow-log-start` copies deletions unless the retention is overridden",
+					"--follow-log-start` copies deletions unless the retention is overridden or the topic is protected",
 				b.Start, min(a.Start, b.End)-1)
 		}
 	}

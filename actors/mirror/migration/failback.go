@@ -252,5 +252,11 @@ func deleteTopic(ctx context.Context, local cluster, t formerTopic) error {
 	case len(resp.Topics) != 1:
 		return source.ErrOmitted
 	}
-	return kerr.ErrorForCode(resp.Topics[0].ErrorCode)
+
+	result := resp.Topics[0]
+	err = kerr.ErrorForCode(result.ErrorCode)
+	if err != nil && result.ErrorMessage != nil {
+		return fmt.Errorf("%w: %s", err, *result.ErrorMessage)
+	}
+	return err
 }

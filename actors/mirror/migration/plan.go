@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"github.com/troupe-mq/troupe/actors/client/adminclient"
 	"github.com/troupe-mq/troupe/actors/mirror"
 	"github.com/troupe-mq/troupe/actors/mirror/source"
 	"github.com/troupe-mq/troupe/protocol/registry"
@@ -216,15 +217,21 @@ func (s *survey) selectTopics(cutover mirror.Status) error {
 // groupsPerRequest limits the size of an OffsetFetch response.
 const groupsPerRequest = 100
 
-// report reads the group offsets of the divergent topics and completes the report.
+// report reads the group offsets of the divergent topics and completes the report. It fails if one
+// of these topics is protected, so that the failback deletes none of them.
 func (s *survey) report(ctx context.Context, diverged []Divergence) (Report, error) {
 	r := Report{Diverged: diverged, Skipped: s.skipped}
 	if len(diverged) == 0 {
 		return r, nil
 	}
 
-	admin := kadm.NewClient(s.local.Client.Client)
+	admin := adminclient.New(s.local.Client.Client)
 	topics := r.divergentTopics()
+	if err := admin.CheckNotProtected(ctx, topics...); err != nil {
+		return r, fmt.Errorf("a failback deletes the divergent topics, and their new copies are unprotected "+
+			"until you protect them again: %w", err)
+	}
+
 	groups, err := admin.ListGroups(ctx)
 	if err != nil {
 		return r, fmt.Errorf("list the local groups: %w", err)

@@ -45,7 +45,7 @@ func topicSettingsForm(ctx context.Context, client *userClient, r *http.Request)
 			"Only the fields that you change are applied. Changes that can delete records are previewed first.",
 	}
 
-	if changes, err := editedSettings(r); err == nil { // The submission reports invalid input.
+	if changes, err := validatedSettings(ctx, client, r); err == nil { // The submission reports invalid input.
 		form.Preview = previewSettings(ctx, client, d, settings[topic], changes)
 	}
 
@@ -103,8 +103,24 @@ func editedSettings(r *http.Request) ([]kadm.AlterConfig, error) {
 	return changes, nil
 }
 
-func alterTopicSettings(ctx context.Context, client *userClient, r *http.Request) (string, error) {
+// validatedSettings returns the user's edits, or the broker's reason for rejecting them.
+func validatedSettings(ctx context.Context, client *userClient, r *http.Request) ([]kadm.AlterConfig, error) {
 	changes, err := editedSettings(r)
+	if err != nil || len(changes) == 0 {
+		return nil, err
+	}
+	return changes, alterationError(client.ValidateAlterTopicConfigs(ctx, changes, r.PathValue("topic")))
+}
+
+func alterationError(results kadm.AlterConfigsResponses, err error) error {
+	for _, result := range results {
+		err = cmp.Or(err, withBrokerMessage(result.Err, result.ErrMessage))
+	}
+	return err
+}
+
+func alterTopicSettings(ctx context.Context, client *userClient, r *http.Request) (string, error) {
+	changes, err := validatedSettings(ctx, client, r)
 	if err != nil {
 		return "", err
 	}
@@ -117,11 +133,7 @@ func alterTopicSettings(ctx context.Context, client *userClient, r *http.Request
 		return "", err
 	}
 
-	results, err := client.AlterTopicConfigs(ctx, changes, topic)
-	for _, result := range results {
-		err = cmp.Or(err, withBrokerMessage(result.Err, result.ErrMessage))
-	}
-	return topicURL(topic), err
+	return topicURL(topic), alterationError(client.AlterTopicConfigs(ctx, changes, topic))
 }
 
 // settingUnit returns "ms", "bytes" or "" for a topic setting.

@@ -11,10 +11,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/troupe-mq/troupe/actors/client/adminclient"
+	"github.com/troupe-mq/troupe/protocol/configdef"
 	"github.com/troupe-mq/troupe/protocol/timetext"
 )
 
 func canDeleteRecords(c kadm.AlterConfig) bool {
+	if c.Name == configdef.DeletionProtection {
+		return c.Value == nil || !strings.EqualFold(*c.Value, "true")
+	}
 	return strings.Contains(c.Name, "retention") || strings.Contains(c.Name, "compaction") ||
 		slices.Contains([]string{"cleanup.policy", "remote.storage.enable", "remote.log.delete.on.disable"}, c.Name)
 }
@@ -61,6 +65,9 @@ func previewSettings(
 		}
 		p.Lines = append(p.Lines, fmt.Sprintf("%s changes from %s to %s.",
 			s.Name, formatSetting(s.Name, s.Value), formatSetting(s.Name, after[s.Name])))
+		if s.Name == configdef.DeletionProtection && canDeleteRecords(changes[i]) {
+			p.Lines = append(p.Lines, "Without the protection, the topic and its records can be deleted.")
+		}
 	}
 
 	p.Lines = append(p.Lines, describeCleanup(ctx, client, d, after)...)

@@ -55,8 +55,8 @@ Resources that the file omits are preserved unless you pass --prune.
 
 Nothing is changed unless --allow lists every risk of the plan:
 
-  data-loss    delete a topic, lower its retention, add a cleanup policy, disable tiered storage
-               or add partitions to a compacted topic
+  data-loss    delete a topic, remove its deletion protection, lower its retention, add a cleanup policy,
+               disable tiered storage or add partitions to a compacted topic
   access-loss  delete a user or ACL, replace a password, add a Deny ACL or the first ACL of an open resource
   access-gain  delete a Deny ACL, or the last ACL of a resource that then becomes open
   lockout      replace your own password, or remove permissions that you need to apply the file`,

@@ -175,6 +175,13 @@ func (p *plan) diffConfigs(t topic, described []kadm.Config, into *batches[topic
 	}
 	maps.Copy(wanted, t.Configs)
 
+	const protection = configdef.DeletionProtection
+	value, isWanted := wanted[protection]
+	if isPruned := isWanted && value == nil; isPruned && isSameValue(current[protection], "true") {
+		delete(wanted, protection)
+		p.warnf("topic %s retains %s: to remove the protection, declare it as false", t.Name, protection)
+	}
+
 	var alters []kadm.AlterConfig
 	var changes []change
 	for _, name := range slices.Sorted(maps.Keys(wanted)) {

@@ -34,8 +34,10 @@ func warnAboutRetention(
 		for _, c := range changes {
 			if CanDeleteRecords(c, current[c.Name]) {
 				found = true
-				s.Notef("%s: this change of %s (currently %s) can delete existing records",
-					cli.Sanitize(cmp.Or(r.Name, "all")), c.Name, cli.Sanitize(cmp.Or(current[c.Name], "not set")))
+				effect := cli.IfElse(c.Name == configdef.DeletionProtection,
+					"permits deleting the topic and its records", "can delete existing records")
+				s.Notef("%s: this change of %s (currently %s) %s", cli.Sanitize(cmp.Or(r.Name, "all")),
+					c.Name, cli.Sanitize(cmp.Or(current[c.Name], "not set")), effect)
 			}
 		}
 	}
@@ -43,8 +45,8 @@ func warnAboutRetention(
 }
 
 // CanDeleteRecords reports whether a change can lower a retention limit or the minimum compaction
-// lag, add a cleanup policy or disable tiered storage. It assumes so if the change restores a
-// default, or if current is empty because the value is unknown.
+// lag, add a cleanup policy, or disable tiered storage or the deletion protection. It assumes so if
+// the change restores a default, or if current is empty because the value is unknown.
 func CanDeleteRecords(c kadm.AlterConfig, current string) bool {
 	switch strings.TrimPrefix(strings.TrimPrefix(c.Name, "log."), "cleaner.") {
 	case "retention.ms", "retention.bytes", "delete.retention.ms", "min.compaction.lag.ms":
@@ -56,7 +58,7 @@ func CanDeleteRecords(c kadm.AlterConfig, current string) bool {
 		isLimited := after >= 0
 		mayHaveBeenUnlimited := parseErr != nil || before < 0
 		return isLimited && (mayHaveBeenUnlimited || after < before)
-	case "remote.storage.enable":
+	case "remote.storage.enable", configdef.DeletionProtection:
 		isOff := func(value string) bool { return strings.EqualFold(configdef.Trim(value), "false") }
 		return !isOff(current) && (c.Value == nil || isOff(*c.Value))
 	case "cleanup.policy":

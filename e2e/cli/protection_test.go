@@ -1,0 +1,164 @@
+package cli
+
+import (
+	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/troupe-mq/troupe/e2e/internal/inprocess"
+	"github.com/troupe-mq/troupe/protocol/configdef"
+)
+
+// checkProtected checks that the topic orders has its protection, its retention and its record.
+func (s shell) checkProtected() {
+	s.t.Helper()
+	s.checkCommands(
+		expect{line: "config describe topic orders", out: "troupe.deletion.protection true"},
+		expect{line: "config describe topic orders", out: "retention.ms -1"},
+		expect{line: "config describe topic orders --defaults", out: "retention.bytes -1"},
+		expect{line: "consume orders --exit", out: "a"},
+	)
+}
+
+// protectedTopicRequests returns the Kafka requests that could remove the records of orders. Other
+// clients send them without checking the protection first.
+func protectedTopicRequests(t *testing.T, admin *kadm.Client) map[string]func() error {
+	ctx := t.Context()
+	set := func(pairs ...string) (all []kadm.AlterConfig) {
+		for _, pair := range pairs {
+			name, value, _ := strings.Cut(pair, "=")
+			all = append(all, kadm.AlterConfig{Name: name, Value: &value})
+		}
+		return all
+	}
+	result := func(all kadm.AlterConfigsResponses, err error) error {
+		for _, r := range all {
+			err = errors.Join(err, r.Err)
+		}
+		return err
+	}
+	const retention, size = "retention.ms=-1", "log.retention.bytes=1"
+
+	return map[string]func() error{
+		"DeleteTopics": func() error {
+			_, err := admin.DeleteTopic(ctx, "orders")
+			return err
+		},
+		"DeleteRecords": func() error {
+			trimmed, err := admin.DeleteRecords(ctx, kadm.Offsets{"orders": {0: {Topic: "orders", At: 1}}})
+			return errors.Join(err, trimmed.Error())
+		},
+		"IncrementalAlterConfigs": func() error {
+			return result(admin.AlterTopicConfigs(ctx, set("retention.ms=1"), "orders"))
+		},
+		"IncrementalAlterConfigs of the defaults": func() error { return result(admin.AlterBrokerConfigs(ctx, set(size))) },
+		"AlterConfigs": func() error {
+			return result(admin.AlterTopicConfigsState(ctx, set(retention, "retention.bytes=1"), "orders"))
+		},
+		"AlterConfigs that omits the retention": func() error {
+			return result(admin.AlterTopicConfigsState(ctx, nil, "orders"))
+		},
+		"AlterConfigs of a broker": func() error { return result(admin.AlterBrokerConfigsState(ctx, set(size), 1)) },
+	}
+}
+
+// TestDeletionProtectionCoversEveryForm and TestMirrorRespectsDeletionProtection try the console
+// and the mirror operations, which need other fixtures.
+func TestDeletionProtectionCoversEveryRequestAndCommand(t *testing.T) {
+	t.Setenv("TROUPE_PROFILES", filepath.Join(t.TempDir(), "profiles.yaml"))
+	s := shell{t: t, cluster: inprocess.Start(t)}
+	admin := kadm.NewClient(s.client())
+	guide := guideCommands(t, "Find and prevent changes")
+	protect, unprotect := guide[0], guide[1]
+	s.checkCommands(
+		expect{line: "topic create orders other --partitions 1 --set retention.ms=-1"},
+		expect{line: "produce orders a", err: "1 record"},
+		expect{line: protect},
+	)
+
+	for name, send := range protectedTopicRequests(t, admin) {
+		if err := send(); !errors.Is(err, kerr.PolicyViolation) {
+			t.Errorf("%s: got %v, want POLICY_VIOLATION", name, err)
+		}
+		s.checkProtected()
+	}
+
+	const (
+		protection = configdef.DeletionProtection
+		apply      = applyStdin + "--allow data-loss "
+		orders     = "topics: [{name: orders, configs: {%s}}]"
+	)
+	rejected := "run `troupe " + strings.TrimSpace(unprotect) + "`"
+	for _, x := range []expect{
+		{line: "topic delete orders", err: rejected, code: 1},
+		{line: "topic delete other orders --yes", err: rejected, code: 1},
+		{line: "topic trim orders --to end --yes", err: rejected, code: 1},
+		{line: "topic alter orders --set retention.ms=1h", err: rejected, code: 1},
+		{line: "topic alter orders --unset retention.ms --yes", err: rejected, code: 1},
+		{line: "topic alter orders --set cleanup.policy+=compact --yes", err: rejected, code: 1},
+		{line: "topic alter orders --set retention.bytes=1 --unset " + protection + " --yes", err: rejected, code: 1},
+		{line: "config alter topic orders --set retention.bytes=1 --yes", err: rejected, code: 1},
+		{line: "config alter broker all --set log.cleanup.policy=compact --yes", err: rejected, code: 1},
+		{line: "config alter broker 1 --set log.retention.bytes=1 --yes", err: rejected, code: 1},
+		{line: "kafka-topics --delete --topic orders", err: rejected, code: 1},
+		{line: "kafka-configs --alter --topic orders --add-config retention.ms=1", err: rejected, code: 1},
+		{line: apply + "--prune topics", in: "topics: [{name: a}]", err: rejected, code: 1},
+		{line: apply + "--prune configs", in: "topics: [{name: orders}]", err: rejected, code: 1},
+		{line: apply, in: fmt.Sprintf(orders, "retention.ms: 1"), err: rejected, code: 1},
+
+		// Neither an omission nor an unconfirmed change removes the protection.
+		{line: apply + "--prune configs", in: fmt.Sprintf(orders, "retention.ms: -1"), err: "retains " + protection},
+		{line: applyStdin, in: fmt.Sprintf(orders, protection+": false"), err: "--allow data-loss", code: 1},
+		{line: "topic alter orders --unset " + protection, err: "--yes", code: 1},
+		{line: "config alter topic orders --set " + protection + "=false", err: "permits deleting the topic", code: 1},
+
+		{line: "topic alter orders --set max.message.bytes=2MiB"},
+		{line: "config alter broker all --set log.retention.ms=1h --yes"}, // The topic has its own value.
+	} {
+		s.checkCommands(x)
+		s.checkProtected()
+	}
+
+	replaced, err := admin.AlterTopicConfigsState(t.Context(),
+		[]kadm.AlterConfig{{Name: "retention.ms", Value: new("-1")}}, "orders")
+	if err != nil || replaced[0].Err != nil {
+		t.Errorf("AlterConfigs that omits the protection: got %+v and %v, want success", replaced, err)
+	}
+	s.checkProtected()
+
+	s.checkCommands(
+		expect{line: "topic list", out: "other"},
+		expect{line: unprotect},
+		expect{line: "topic trim orders --to end --yes"},
+		expect{line: "topic delete orders --yes", out: "orders deleted"},
+	)
+	s.awaitLog(`topic.config_changed.*orders.*protection=\(default\).*previous.*protection=true.*principal`)
+}
+
+// MirrorMaker 2 copies a topic's settings unless they are read-only, and Kafka rejects unknown ones.
+func TestDeletionProtectionIsDescribedAsReadOnly(t *testing.T) {
+	s := shell{t: t, cluster: inprocess.Start(t)}
+	s.checkCommands(expect{line: "topic create orders --set troupe.deletion.protection=true"})
+
+	request := kmsg.NewPtrDescribeConfigsRequest()
+	request.Resources = []kmsg.DescribeConfigsRequestResource{
+		{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: "orders"},
+	}
+	response, err := request.RequestWith(t.Context(), s.client())
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	readOnly := slices.DeleteFunc(response.Resources[0].Configs,
+		func(c kmsg.DescribeConfigsResponseResourceConfig) bool { return !c.ReadOnly })
+	if len(readOnly) != 1 || readOnly[0].Name != configdef.DeletionProtection {
+		t.Errorf("got the read-only settings %+v, want only the protection", readOnly)
+	}
+}
