@@ -228,17 +228,30 @@ func TestConsoleProducesRecordWithinTopicLimit(t *testing.T) {
 func TestConsolePreviewsDestructiveSettings(t *testing.T) {
 	b, client := startConsoleBroker(t)
 	createTopic(t, client, "orders", 1, nil)
-	produceRecords(t, client,
-		&kgo.Record{Topic: "orders", Timestamp: time.Now().Add(-48 * time.Hour)}, &kgo.Record{Topic: "orders"})
+	produceRecords(t, client, &kgo.Record{Topic: "orders", Timestamp: time.Now().Add(-48 * time.Hour)})
+	produceRecords(t, client, &kgo.Record{Topic: "orders"})
 
-	preview := openForm(t, b, "", "/console/topics/orders/settings").submit("retention.ms=30&confirm=on", http.StatusOK)
+	form := openForm(t, b, "", "/console/topics/orders/settings")
+	for _, invalid := range []string{"retention.ms=abc", "cleanup.policy=foo"} {
+		checkOmits(t, form.submit(invalid, http.StatusBadRequest).text, "nothing has changed yet")
+	}
+
+	preview := form.submit("retention.ms=30&confirm=on", http.StatusOK)
 	checkContains(t, preview.text, "from 7 days (604800000) to 30 ms")
 
 	preview = preview.submit("retention.ms=1d&confirm=on", http.StatusConflict)
-	checkContains(t, preview.text, "currently 1 of 2\u00a0offsets")
+	checkContains(t, preview.text, "currently 1 of 2 offsets")
 	checkContains(t, getPage(t, b, "/console/topics/orders"), "All settings have their default values")
 
-	checkContains(t, preview.submit("retention.ms=1d&confirm=on", http.StatusOK).text, "1 day (86400000)")
+	concurrent := []kadm.AlterConfig{{Name: "cleanup.policy", Value: new("compact,delete")}}
+	if _, err := kadm.NewClient(client).AlterTopicConfigs(t.Context(), concurrent, "orders"); err != nil {
+		t.Fatal(err)
+	}
+	preview = preview.submit("retention.ms=1d&confirm=on", http.StatusConflict)
+	checkContains(t, preview.text, "the latest of each key: currently up to 1 of 2 offsets")
+
+	applied := preview.submit("retention.ms=1d&cleanup.policy=compact,delete&confirm=on", http.StatusOK)
+	checkContains(t, applied.text, "1 day (86400000)")
 }
 
 func TestConsoleShowsQuotaBeforeReplacingIt(t *testing.T) {

@@ -32,6 +32,21 @@ type MaintenanceResult struct {
 	SearchDue     bool // the caller should pass Search to View.FindExpired
 }
 
+// PreviewRetention requests that the leader evaluate a retention policy without applying it.
+type PreviewRetention struct {
+	Policy  partition.Policy
+	Now     int64                 // Unix milliseconds
+	Expired partition.ExpiryRange // see Maintain
+	// Done is called exactly once. It must not block.
+	Done func(partition.RetentionPreview, *protocol.Error)
+}
+
+func (r *PreviewRetention) stage(c *partitionHandler) {
+	r.Done(c.machine.PreviewRetention(r.Policy, r.Now, r.Expired), nil)
+}
+
+func (r *PreviewRetention) reject(cause *protocol.Error) { r.Done(partition.RetentionPreview{}, cause) }
+
 // AppendCompacted requests that the leader append an entry produced by log compaction.
 type AppendCompacted struct {
 	Entry []byte // must not be modified after sending

@@ -9,6 +9,7 @@ var (
 	_ actors.Request = (*verificationResult)(nil)
 	_ actors.Request = (*Trim)(nil)
 	_ actors.Request = (*Maintain)(nil)
+	_ actors.Request = (*PreviewRetention)(nil)
 	_ actors.Request = (*ReleaseEntries)(nil)
 	_ actors.Request = (*AppendCompacted)(nil)
 	_ actors.Request = (*ConfirmLeadership)(nil)
@@ -27,6 +28,9 @@ func (t *Trim) OnUndelivered() { t.reject(notLeader(0)) }
 
 // OnUndelivered implements actors.Request.
 func (m *Maintain) OnUndelivered() { m.reject(notLeader(0)) }
+
+// OnUndelivered implements actors.Request.
+func (r *PreviewRetention) OnUndelivered() { r.reject(notLeader(0)) }
 
 // OnUndelivered implements actors.Request.
 func (*ReleaseEntries) OnUndelivered() {}

@@ -47,6 +47,9 @@ var requestBuilders = map[string]func(onDone func()) any{
 		return &Trim{Offset: -1, Done: func(int64, *protocol.Error) { onDone() }}
 	},
 	"Maintain": func(onDone func()) any { return &Maintain{Done: func(MaintenanceResult) { onDone() }} },
+	"PreviewRetention": func(onDone func()) any {
+		return &PreviewRetention{Done: func(partition.RetentionPreview, *protocol.Error) { onDone() }}
+	},
 	"AppendCompacted": func(onDone func()) any {
 		return &AppendCompacted{Epoch: -2, Done: func(*protocol.Error) { onDone() }}
 	},

@@ -92,10 +92,37 @@ export async function editedPreviews(open, cluster) {
   await tab.go('/console/topics/plans/settings')
   await submit(tab, { 'retention.ms': '30' })
   await tab.expectText('to 30 ms', 'currently 3 of 3 offsets')
+  await settingsPreviews(tab, cluster)
 
   await tab.go('/console/access/new-acl')
   await submit(tab, { principal: 'user:bob', name: 'plans' }, 400)
   await tab.expectText('write "User:bob"')
+}
+
+// settingsPreviews checks that a preview counts like retention, and is bound to the topic's settings.
+async function settingsPreviews(tab, cluster) {
+  const hoursAgo = n => JSON.stringify({ key: 'k', value: 'v', timestamp: new Date(Date.now() - n * 3_600_000) })
+  cluster.troupe('', 'topic', 'create', 'aging', '--partitions', '1', '--set', 'cleanup.policy=compact',
+    '--set', 'min.compaction.lag.ms=30d')
+  cluster.troupe([100, 1, 1].map(hoursAgo).join('\n'), 'produce', 'aging', '--format', 'json')
+  cluster.troupe('', 'topic', 'create', 'bulky', '--partitions', '1')
+  for (let i = 0; i < 3; i++) cluster.troupe('x'.repeat(70_000), 'produce', 'bulky', '--compression', 'none')
+  await cluster.awaitMetadata()
+
+  await tab.go('/console/topics/aging/settings')
+  await submit(tab, { 'retention.ms': '-5' }, 400)
+  if (await tab.page.locator('[name=previewed]').count()) tab.reportFailure('an invalid value has a preview')
+
+  await submit(tab, { 'retention.ms': '10m' })
+  await tab.expectText('latest of each key: currently up to 3 of 3 offsets')
+  cluster.troupe('', 'topic', 'alter', 'aging', '--set', 'cleanup.policy=delete', '--yes')
+  await tab.page.check('[name=confirm]')
+  await tab.press('Confirm', 409)
+  await tab.expectText('retention.ms=600000: currently 3 of 3 offsets')
+
+  await tab.go('/console/topics/bulky/settings')
+  await submit(tab, { 'retention.bytes': '100KiB' })
+  await tab.expectText('retention.bytes=102400: currently 1 of 3 offsets')
 }
 
 export async function partialRedrive(open, cluster) {

@@ -237,6 +237,14 @@ func (i *Image) resolveTopicSettings(t *Topic) {
 	t.settings = i.local.topicSettings(i, t)
 }
 
+// WithConfigs returns a copy of t that has the given overrides and is not part of any image.
+func (i *Image) WithConfigs(t *Topic, configs map[string]string) *Topic {
+	changed := *t
+	changed.Configs, changed.settings = configs, nil
+	i.resolveTopicSettings(&changed)
+	return &changed
+}
+
 // resolveAllSettings recomputes all effective settings after a change of the broker configs or of
 // the registered settings. Unaffected topics retain their pointer identity.
 func (i *Image) resolveAllSettings() {

@@ -31,6 +31,40 @@ func (p *Partition) RetentionStartOffsetWith(policy Policy, now int64, expired E
 	}))
 }
 
+// RetentionPreview describes what a policy would delete from a partition.
+type RetentionPreview struct {
+	Start, End int64 // log start offset and high watermark
+	NewStart   int64 // see RetentionStartOffsetWith
+	Search     ExpiryRange
+	SearchDue  bool // see PlanExpirySearch
+	Remote     TierPlan
+	// MaxLocalStart bounds NewStart for the time when no record is only in the bucket any more.
+	MaxLocalStart int64
+}
+
+// PreviewRetention evaluates a policy with the rules of a retention check.
+func (p *Partition) PreviewRetention(policy Policy, now int64, expired ExpiryRange) RetentionPreview {
+	preview := RetentionPreview{
+		Start:         p.start,
+		End:           p.next,
+		NewStart:      p.RetentionStartOffsetWith(policy, now, expired),
+		Remote:        p.PlanTiering(TierPolicy{}, now),
+		MaxLocalStart: p.LocalStart(),
+	}
+	preview.Search, preview.SearchDue = p.PlanExpirySearch(policy, now)
+	if !policy.Delete {
+		return preview
+	}
+
+	// A search can delete a part of the next segment.
+	preview.MaxLocalStart = p.expiredOffset(policy.RetentionMS, policy.RetentionBytes, now, p.next)
+	rest := p.segmentsFrom(preview.MaxLocalStart)
+	if len(rest) > 0 && isOlderThan(rest[0].first, now, policy.RetentionMS) {
+		preview.MaxLocalStart = rest[0].next
+	}
+	return preview
+}
+
 // expiredOffset returns the end of the oldest local segments that exceed the age or size limit and
 // end at or before offset upto. It returns the local start if no segment qualifies.
 func (p *Partition) expiredOffset(ms, bytes, now, upto int64) int64 {

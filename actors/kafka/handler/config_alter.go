@@ -93,12 +93,12 @@ func incrementalAlterConfigs(c *Call) {
 		r.Resources = make([]kmsg.IncrementalAlterConfigsResponseResource, len(request.Resources))
 		forEachConcurrently(c.Cluster.Runtime(), len(request.Resources), func(i int) {
 			want := request.Resources[i]
+			out := kmsg.NewIncrementalAlterConfigsResponseResource()
 			err := c.checkAlterable(newConfigResourceKey(want.ResourceType, want.ResourceName), counts, syncErr)
 			if err == nil {
-				err = c.incrementalAlter(ctx, want, request.ValidateOnly)
+				err = c.incrementalAlter(ctx, want, request.ValidateOnly, &out.UnknownTags)
 			}
 
-			out := kmsg.NewIncrementalAlterConfigsResponseResource()
 			out.ResourceType = want.ResourceType
 			out.ResourceName = want.ResourceName
 			out.ErrorCode = protocol.Code(err)
@@ -146,7 +146,7 @@ func (c *Call) checkAlterable(r configResourceKey, counts map[configResourceKey]
 }
 
 func (c *Call) incrementalAlter(
-	ctx context.Context, want kmsg.IncrementalAlterConfigsRequestResource, validateOnly bool,
+	ctx context.Context, want kmsg.IncrementalAlterConfigsRequestResource, validateOnly bool, out *kmsg.Tags,
 ) error {
 	if want.ResourceType == kmsg.ConfigResourceTypeBrokerLogger {
 		if err := c.AuthorizeCluster(authz.AlterConfigs); err != nil {
@@ -155,7 +155,7 @@ func (c *Call) incrementalAlter(
 		return alterLogger(c.Cluster, want, validateOnly)
 	}
 
-	return retryConflicts(func() error { return c.tryIncrementalAlter(ctx, want, validateOnly) })
+	return retryConflicts(func() error { return c.tryIncrementalAlter(ctx, want, validateOnly, out) })
 }
 
 // retryConflicts repeats an attempt that computes a change from the local image, which a concurrent
@@ -173,7 +173,7 @@ func retryConflicts(attempt func() error) error {
 // tryIncrementalAlter computes the new values from the current image and submits them. It returns
 // metadata.ErrConfigConflict if a value that it read has changed.
 func (c *Call) tryIncrementalAlter(
-	ctx context.Context, want kmsg.IncrementalAlterConfigsRequestResource, validateOnly bool,
+	ctx context.Context, want kmsg.IncrementalAlterConfigsRequestResource, validateOnly bool, out *kmsg.Tags,
 ) error {
 	precondition := metadata.ConfigPrecondition{}
 	current, err := c.newSettingLookup(want, precondition)
@@ -186,8 +186,12 @@ func (c *Call) tryIncrementalAlter(
 		return err
 	}
 
-	return c.applyConfigChange(ctx, want.ResourceType, want.ResourceName,
-		configChange{set: set, precondition: precondition, validateOnly: validateOnly})
+	change := configChange{set: set, precondition: precondition, validateOnly: validateOnly}
+	state, isPreviewed := clusterinfo.FindCleanupTag(&want.UnknownTags)
+	if isPreviewed && want.ResourceType == kmsg.ConfigResourceTypeTopic {
+		return c.alterPreviewedTopic(ctx, want.ResourceName, string(state), change, out)
+	}
+	return c.applyConfigChange(ctx, want.ResourceType, want.ResourceName, change)
 }
 
 // configChange describes an update to one resource's settings.

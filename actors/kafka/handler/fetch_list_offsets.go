@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/troupe-mq/troupe/actors"
+	"github.com/troupe-mq/troupe/actors/component/clusterinfo"
 	"github.com/troupe-mq/troupe/actors/replica"
 	"github.com/troupe-mq/troupe/actors/replica/logreader"
 	"github.com/troupe-mq/troupe/actors/security/authz"
@@ -104,17 +105,21 @@ func listOffsets(c *Call) {
 					err = errNotLeader(l.partition)
 				} else {
 					pending.respond(l, &p.UnknownTags, &part.UnknownTags)
+					policy, wantsCleanup := clusterinfo.FindCleanupTag(&p.UnknownTags)
 					resolve := func() {
 						readCommitted := request.IsolationLevel == isolationReadCommitted
 						tiered := topic.Settings().Tier.Enabled
 						lookupErr := lookupOffset(c, l.view, p.Timestamp, readCommitted, tiered, part)
+						if lookupErr == nil && wantsCleanup {
+							lookupErr = c.addCleanup(l, policy, &part.UnknownTags)
+						}
 						part.ErrorCode = protocol.Code(lookupErr)
 					}
 
 					// A remote search needs sequential reads from the object store. These searches
-					// run concurrently below, because a request for 100 partitions would otherwise
-					// take seconds.
-					if searchesRemoteLog(l.view, p.Timestamp) {
+					// and the cleanup previews run concurrently below, because a request for 100
+					// partitions would otherwise take seconds.
+					if wantsCleanup || searchesRemoteLog(l.view, p.Timestamp) {
 						remote = append(remote, resolve)
 					} else {
 						resolve()

@@ -52,6 +52,19 @@ func (l *Log) ReadBlocking(offset int64, limits Limits) (chunks []Chunk, err err
 	return chunks, err
 }
 
+// LoadPage returns a page of the manifest. It waits a bounded time, so actors must not call it.
+func (l *Log) LoadPage(page remotelog.Ref) (children remotelog.Manifest, err error) {
+	if l.src.Cache == nil {
+		return nil, errNoObjectStore
+	}
+
+	err = l.src.Cache.Blocking(nil)(func() (err error) {
+		children, err = l.src.Cache.Page(page, remotecache.Access{})
+		return err
+	})
+	return children, err
+}
+
 // prefetchBlocks limits the data that is loaded ahead of a consumer, in blocks and in fetches.
 const prefetchBlocks = 8
 

@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"github.com/troupe-mq/troupe/actors/client/adminclient"
 	"github.com/troupe-mq/troupe/protocol/configdef"
 )
 
@@ -45,8 +46,9 @@ func topicSettingsForm(ctx context.Context, client *userClient, r *http.Request)
 			"Only the fields that you change are applied. Changes that can delete records are previewed first.",
 	}
 
-	if changes, err := validatedSettings(ctx, client, r); err == nil { // The submission reports invalid input.
-		form.Preview = previewSettings(ctx, client, d, settings[topic], changes)
+	if changes, err := editedSettings(r); err == nil { // The submission reports invalid input.
+		change := &adminclient.TopicChange{Topic: topic, Configs: changes}
+		form.Preview = previewSettings(ctx, client, settings[topic], change)
 	}
 
 	for _, s := range settings[topic] {
@@ -103,24 +105,8 @@ func editedSettings(r *http.Request) ([]kadm.AlterConfig, error) {
 	return changes, nil
 }
 
-// validatedSettings returns the user's edits, or the broker's reason for rejecting them.
-func validatedSettings(ctx context.Context, client *userClient, r *http.Request) ([]kadm.AlterConfig, error) {
-	changes, err := editedSettings(r)
-	if err != nil || len(changes) == 0 {
-		return nil, err
-	}
-	return changes, alterationError(client.ValidateAlterTopicConfigs(ctx, changes, r.PathValue("topic")))
-}
-
-func alterationError(results kadm.AlterConfigsResponses, err error) error {
-	for _, result := range results {
-		err = cmp.Or(err, withBrokerMessage(result.Err, result.ErrMessage))
-	}
-	return err
-}
-
 func alterTopicSettings(ctx context.Context, client *userClient, r *http.Request) (string, error) {
-	changes, err := validatedSettings(ctx, client, r)
+	changes, err := editedSettings(r)
 	if err != nil {
 		return "", err
 	}
@@ -129,11 +115,22 @@ func alterTopicSettings(ctx context.Context, client *userClient, r *http.Request
 	if err := requireSameTopics(ctx, client, r, topic); err != nil {
 		return "", err
 	}
-	if err := newSettingsPreview(changes).requireConfirmed(r); err != nil {
+
+	change := &adminclient.TopicChange{Topic: topic, Configs: changes}
+	p, err := validateSettings(ctx, client, change)
+	if err != nil {
+		return "", err
+	}
+	if err := p.requireConfirmed(r); err != nil {
 		return "", err
 	}
 
-	return topicURL(topic), alterationError(client.AlterTopicConfigs(ctx, changes, topic))
+	return topicURL(topic), submitTopicChange(ctx, client, false, change)
+}
+
+func submitTopicChange(ctx context.Context, client *userClient, validateOnly bool, c *adminclient.TopicChange) error {
+	err := client.AlterTopics(ctx, validateOnly, c)
+	return cmp.Or(err, withBrokerMessage(c.Err, c.ErrMessage))
 }
 
 // settingUnit returns "ms", "bytes" or "" for a topic setting.

@@ -42,7 +42,7 @@ func requirePreviewed(r *http.Request, digest string) error {
 // preview describes the consequences of an administrative form's input.
 type preview struct {
 	Lines  []string
-	Digest string // covers the input, but not estimates that change with every new record
+	Digest string // covers the input and the settings, but not counts that change with every record
 }
 
 // requireConfirmed returns an error unless p is nil, or the user has seen and confirmed it.

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/troupe-mq/troupe/actors/client/adminclient"
 	"github.com/troupe-mq/troupe/actors/monitoring/diagnosis"
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
 	"github.com/troupe-mq/troupe/cmd/troupe/cli/topics"
@@ -157,10 +158,10 @@ func (p *plan) submitCreateTopics(ctx context.Context, all []kmsg.CreateTopicsRe
 	return failed.err()
 }
 
-// topicAlteration changes a topic's settings together, because they can depend on each other.
+// topicAlteration is the change of one topic's settings.
 type topicAlteration struct {
-	topic  string
-	alters []kadm.AlterConfig
+	*adminclient.TopicChange
+	deletesRecords bool
 }
 
 func (p *plan) diffConfigs(t topic, described []kadm.Config, into *batches[topicAlteration]) {
@@ -202,40 +203,41 @@ func (p *plan) diffConfigs(t topic, described []kadm.Config, into *batches[topic
 	}
 
 	if len(alters) > 0 {
-		into.add(topicAlteration{topic: t.Name, alters: alters}, 1, changes...)
+		alteration := topicAlteration{
+			TopicChange:    &adminclient.TopicChange{Topic: t.Name, Configs: alters},
+			deletesRecords: slices.ContainsFunc(changes, func(c change) bool { return len(c.Requires) > 0 }),
+		}
+		into.add(alteration, 1, changes...)
 	}
 }
 
+// submitAlterations previews the deleted records when it validates. The cluster then rejects the
+// alteration of a topic that has changed since its validation.
 func (p *plan) submitAlterations(ctx context.Context, all []topicAlteration, validateOnly bool) error {
-	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
-	req.ValidateOnly = validateOnly
+	var changes, previews []*adminclient.TopicChange
 	for _, t := range all {
+		changes = append(changes, t.TopicChange)
 		if validateOnly {
-			topics.NoteIneffectiveSettings(p.session, "topic", t.alters)
+			topics.NoteIneffectiveSettings(p.session, "topic", t.Configs)
 		}
-
-		r := kmsg.IncrementalAlterConfigsRequestResource{
-			ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: t.topic,
-		}
-		for _, a := range t.alters {
-			op := kmsg.IncrementalAlterConfigOpSet
-			if a.Value == nil {
-				op = kmsg.IncrementalAlterConfigOpDelete
-			}
-			r.Configs = append(r.Configs,
-				kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: a.Name, Op: op, Value: a.Value})
-		}
-		req.Resources = append(req.Resources, r)
 	}
-
-	resp, err := req.RequestWith(ctx, p.session.Client)
-	if err != nil {
+	if err := p.session.Admin.AlterTopics(ctx, validateOnly, changes...); err != nil {
 		return err
 	}
 
 	var failed rejections
-	for _, r := range resp.Resources {
-		failed.addResponse(r.ResourceName, r.ErrorCode, r.ErrorMessage)
+	for _, t := range all {
+		failed.add(t.Topic, resourceError(t.Topic, t.Err, t.ErrMessage))
+		if validateOnly && t.deletesRecords && t.Err == nil {
+			previews = append(previews, t.TopicChange)
+		}
+	}
+
+	p.session.Admin.CountCleanup(ctx, previews...)
+	for _, c := range previews {
+		for _, line := range topics.DescribeCleanup(c) {
+			p.warnf("%s: %s", c.Topic, line)
+		}
 	}
 	return failed.err()
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -254,18 +255,27 @@ func (f *alterFlags) run(ctx context.Context, s *cli.Session, kind string, names
 	}
 	NoteIneffectiveSettings(s, kind, all)
 
+	// Only topics have a preview, which is also printed with --yes.
 	a := f.approval
-	if a.PlanOnly() {
-		destructive, err := warnAboutRetention(ctx, s, kind, names, all)
-		if err != nil {
+	var risks map[string][]string
+	if a.PlanOnly() || kind == "topic" {
+		if risks, err = findRetentionRisks(ctx, s, kind, names, all); err != nil {
 			return err
 		}
-		if !destructive {
-			a.AutoApprove()
-		}
+	}
+	if len(risks) == 0 {
+		a.AutoApprove()
 	}
 
-	if err := alterResources(ctx, s, kind, names, all, a.PlanOnly()); err != nil || !a.PlanOnly() {
+	if kind == "topic" && len(risks) > 0 {
+		err = alterTopicsWithPreview(ctx, s, names, all, risks, a.PlanOnly())
+	} else {
+		for _, name := range slices.Sorted(maps.Keys(risks)) {
+			noteRisks(s, name, risks[name])
+		}
+		err = alterResources(ctx, s, kind, names, all, a.PlanOnly())
+	}
+	if err != nil || !a.PlanOnly() {
 		return err
 	}
 	return a.FinishPlan()
@@ -325,8 +335,11 @@ func alterConfigs[N any](
 
 	var results []cli.Result
 	for _, r := range altered {
-		results = append(results, cli.NewResult(cmp.Or(r.Name, "all"),
-			cli.IfElse(dryRun, "would be altered", "altered"), r.Err, r.ErrMessage))
+		results = append(results, alterResult(r.Name, dryRun, r.Err, r.ErrMessage))
 	}
 	return s.PrintResults(results)
+}
+
+func alterResult(name string, dryRun bool, err error, message string) cli.Result {
+	return cli.NewResult(cmp.Or(name, "all"), cli.IfElse(dryRun, "would be altered", "altered"), err, message)
 }

@@ -3,27 +3,29 @@ package topics
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"github.com/troupe-mq/troupe/actors/client/adminclient"
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
 	"github.com/troupe-mq/troupe/protocol/configdef"
 )
 
-// warnAboutRetention prints a warning for each change that can delete existing records, and reports
-// whether it found any.
-func warnAboutRetention(
+// findRetentionRisks returns a warning for each change that can delete existing records, by resource.
+func findRetentionRisks(
 	ctx context.Context, s *cli.Session, kind string, names []string, changes []kadm.AlterConfig,
-) (found bool, err error) {
+) (map[string][]string, error) {
 	// An unknown current value is the worst case, so the settings are needed only if a change is
 	// unsafe in that case.
 	if !slices.ContainsFunc(changes, func(c kadm.AlterConfig) bool { return CanDeleteRecords(c, "") }) {
-		return false, nil
+		return nil, nil
 	}
 
+	risks := map[string][]string{}
 	resources, err := describeConfigs(ctx, s, kind, names)
 	for _, r := range resources {
 		current := map[string]string{}
@@ -33,15 +35,58 @@ func warnAboutRetention(
 
 		for _, c := range changes {
 			if CanDeleteRecords(c, current[c.Name]) {
-				found = true
 				effect := cli.IfElse(c.Name == configdef.DeletionProtection,
 					"permits deleting the topic and its records", "can delete existing records")
-				s.Notef("%s: this change of %s (currently %s) %s", cli.Sanitize(cmp.Or(r.Name, "all")),
-					c.Name, cli.Sanitize(cmp.Or(current[c.Name], "not set")), effect)
+				risks[r.Name] = append(risks[r.Name], fmt.Sprintf("this change of %s (currently %s) %s",
+					c.Name, cmp.Or(current[c.Name], "not set"), effect))
 			}
 		}
 	}
-	return found, err
+	return risks, err
+}
+
+func noteRisks(s *cli.Session, name string, risks []string) {
+	for _, risk := range risks {
+		s.Notef("%s: %s", cli.Sanitize(cmp.Or(name, "all")), cli.Sanitize(risk))
+	}
+}
+
+// alterTopicsWithPreview prints the records that the valid changes delete. Unless planOnly is set,
+// it then applies these changes to the topics that are still as previewed.
+func alterTopicsWithPreview(
+	ctx context.Context, s *cli.Session, names []string, changes []kadm.AlterConfig, risks map[string][]string,
+	planOnly bool,
+) error {
+	var all []*adminclient.TopicChange
+	for _, name := range names {
+		all = append(all, &adminclient.TopicChange{Topic: name, Configs: changes})
+	}
+	if err := s.Admin.AlterTopics(ctx, true, all...); err != nil {
+		return err
+	}
+
+	valid := slices.DeleteFunc(slices.Clone(all), func(c *adminclient.TopicChange) bool { return c.Err != nil })
+	s.Admin.CountCleanup(ctx, valid...)
+	for _, c := range valid {
+		noteRisks(s, c.Topic, append(risks[c.Topic], DescribeCleanup(c)...))
+	}
+
+	if !planOnly && len(valid) > 0 {
+		if err := s.Admin.AlterTopics(ctx, false, valid...); err != nil {
+			return err
+		}
+	}
+
+	var results []cli.Result
+	for _, c := range all {
+		results = append(results, alterResult(c.Topic, planOnly, c.Err, c.ErrMessage))
+	}
+	return s.PrintResults(results)
+}
+
+// DescribeCleanup returns sentences about the records that a counted change deletes.
+func DescribeCleanup(c *adminclient.TopicChange) []string {
+	return c.DescribeCleanup(func(n int64) string { return strconv.FormatInt(n, 10) })
 }
 
 // CanDeleteRecords reports whether a change can lower a retention limit or the minimum compaction
