@@ -124,3 +124,30 @@ func TestDeletionProtectionChecksDefaultsOfEveryNode(t *testing.T) {
 		}
 	}
 }
+
+// A node that joins later has none of the overrides that hide a short default from today's nodes.
+func TestDeletionProtectionChecksDefaultsOfFutureNodes(t *testing.T) {
+	c := newFakeCluster(t, 3)
+	setDefault := func(node metadata.NodeID, retention string) {
+		c.mustSubmit(t, metadata.Command{AlterConfigs: &metadata.AlterConfigs{
+			Node: &node, Set: map[string]*string{"log.retention.ms": &retention},
+		}})
+	}
+	set := func(configs string) error {
+		return SetConfigs(t.Context(), c, c.Image().Topics["t"], parsePairs("", configs))
+	}
+	assertKafkaError(t, "protect", set("troupe.deletion.protection=true"), nil, "")
+	for node := range c.Image().Nodes {
+		setDefault(node, "-1")
+	}
+
+	if c.Image().CheckDefaultsRetainRecords(metadata.DefaultNode, parsePairs("", "log.retention.ms=1")) == nil {
+		t.Error("a shorter cluster-wide default was accepted")
+	}
+
+	assertKafkaError(t, "set the topic's own retention", set("retention.ms=-1"), nil, "")
+	setDefault(metadata.DefaultNode, "1")
+	if c.Image().CheckOverridesRetainRecords(c.Image().Topics["t"], nil) == nil {
+		t.Error("the topic could return to a shorter cluster-wide default")
+	}
+}

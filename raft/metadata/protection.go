@@ -52,7 +52,8 @@ func (i *Image) CheckDefaultsRetainRecords(node NodeID, configs map[string]strin
 }
 
 // findLossyChange returns a setting that t's protection does not let change to the value that it
-// has with the given image and overrides, or "". Any node can lead, so it checks each node's values.
+// has with the given image and overrides, or "". Any node can lead, so it checks each node's
+// values. DefaultNode stands for a node that joins later, which has no dynamic settings of its own.
 func (i *Image) findLossyChange(t *Topic, next *Image, configs map[string]string) string {
 	if !t.IsProtected() {
 		return ""
@@ -60,7 +61,7 @@ func (i *Image) findLossyChange(t *Topic, next *Image, configs map[string]string
 
 	altered := &Topic{Name: t.Name, Configs: configs}
 	node := i.local
-	for _, node.Node = range slices.Sorted(maps.Keys(i.Nodes)) {
+	for _, node.Node = range append(slices.Sorted(maps.Keys(i.Nodes)), DefaultNode) {
 		before := func(name string) configdef.Value { return node.TopicSetting(i, t, name) }
 		after := func(name string) configdef.Value { return node.TopicSetting(next, altered, name) }
 		if name := lossySetting(before, after); name != "" {
