@@ -49,6 +49,8 @@ func TestACLsKeepDistinguishedNamesWhole(t *testing.T) {
 		expect{line: apply, in: file("User:CN=bob,OU=Sales,O=Acme"), err: "put quotes around", code: 2},
 		expect{line: apply, in: file(`"CN=bob","O=Acme"`), err: "put quotes around", code: 2}, // as Helm renders it
 		expect{line: apply, in: file(`CN=Smith\, John`), err: "put quotes around", code: 2},
+		expect{line: apply, in: file(`"User:CN=bob, O=Acme"`), err: "RFC 2253", code: 1},
+		expect{line: "acl create --deny 'User:CN=bob, O=Acme' --operation all --topic t", err: "RFC 2253", code: 2},
 		expect{line: apply, in: file(`"CN=a,O=Acme", "O=Acme,CN=b"`), out: "User:CN=a,O=Acme"},
 		expect{line: apply, in: file("CN=a, CN=b, User:UID=c"), out: "User:UID=c"},
 	)

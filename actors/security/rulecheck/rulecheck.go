@@ -10,6 +10,7 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -63,6 +64,24 @@ func checkPrincipal(principal string) error {
 		return cannotMatch("principal", principal, "the only wildcard is %q: name each user or group", "User:*")
 	case principal != correct:
 		return cannotMatch("principal", principal, "case and spaces matter: write %q", correct)
+	case principalType == "User":
+		return checkDistinguishedName("principal", name)
+	}
+	return nil
+}
+
+var (
+	distinguishedName = regexp.MustCompile(`^[\w.]+ *=`)
+	// spacedSeparator matches a space next to a comma or equals sign, unless either is escaped.
+	spacedSeparator = regexp.MustCompile(`^(\\.|[^\\])*( [,=]|[,=] )`)
+)
+
+// checkDistinguishedName rejects a certificate name in the display format of keytool or OpenSSL.
+// Removing the spaces is not enough, because these tools also quote and order the parts differently.
+func checkDistinguishedName(subject, name string) error {
+	if distinguishedName.MatchString(name) && spacedSeparator.MatchString(name) {
+		return cannotMatch(subject, name, "a certificate name has no spaces around its separators: "+
+			"write it in RFC 2253 format, such as CN=bob,OU=Sales,O=Acme")
 	}
 	return nil
 }
@@ -147,7 +166,7 @@ func checkQuotaName(entityType, name string) error {
 	case name != strings.TrimSpace(name):
 		return cannotMatch(subject, name, "spaces matter: write %q", strings.TrimSpace(name))
 	}
-	return nil
+	return checkDistinguishedName(subject, name)
 }
 
 func cannotMatch(subject, given, reason string, args ...any) error {

@@ -31,6 +31,10 @@ func TestACLPrincipals(t *testing.T) {
 		"user:bob": `write "User:bob"`, "User: bob": `write "User:bob"`, " bob": `write "User:bob"`,
 		"GROUP:ops": `write "Group:ops"`, "user:*": `write "User:*"`, "User:": "no name",
 		"Group:*": "only wildcard", "team-*": "only wildcard",
+
+		`CN=Doe\, John,O=Acme Inc`: "", `CN=a\ ,O=\ b`: "", "Doe, John": "", "Group:cn=ops, o=acme": "",
+		"User:CN=bob, OU=Sales, O=Acme": "RFC 2253", "CN=bob ,O=Acme": "RFC 2253", "CN = bob": "RFC 2253",
+		`CN=a\\, O=b`: "RFC 2253",
 	} {
 		a := topicACL()
 		a.Principal = Principal(name)
@@ -88,6 +92,7 @@ func TestQuotaEntities(t *testing.T) {
 		{"user", "User:bob", `write "bob"`},
 		{"user", "user:bob", `write "bob"`},
 		{"user", "Group:ops", "name each user"},
+		{"user", "CN=bob, O=Acme", "RFC 2253"},
 		{"user", "*", "default quota"},
 		{"client-id", "app-*", "no wildcards"},
 	} {
