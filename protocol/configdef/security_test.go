@@ -15,3 +15,18 @@ func TestListenerSettingsAreReadOnly(t *testing.T) {
 		t.Errorf("%+v", c)
 	}
 }
+
+func TestSuperUsersRejectsCommaSeparatedPrincipals(t *testing.T) {
+	for text, isValid := range map[string]bool{
+		"User:a;User:b":                true,
+		"User:CN=a,OU=User:b;Group:c":  true,
+		`User:CN=a\,User:b`:            true,
+		"User:a,User:b":                false,
+		"User:a;User:CN=b,O=c, user:d": false,
+		"User:a,Group:b":               false,
+	} {
+		if _, err := Broker(SuperUsers).Parse(text); (err == nil) != isValid {
+			t.Errorf("%s: got error %v, want valid: %t", text, err, isValid)
+		}
+	}
+}

@@ -2,6 +2,7 @@ package configdef
 
 import (
 	"math"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -177,10 +178,18 @@ func listSetting(name, defaultValue, doc string) Setting {
 	return Setting{Name: name, Type: kmsg.ConfigTypeList, Default: defaultValue, Doc: doc}
 }
 
+// commaBeforePrincipal matches a comma that separates principals. A distinguished name escapes such
+// a comma.
+var commaBeforePrincipal = regexp.MustCompile(`(?i)[^\\],\s*(User|Group):`)
+
 // principalListSetting defines a list of ACL principals. It is semicolon-separated because
 // distinguished names contain commas.
 func principalListSetting(name, doc string) Setting {
 	return Setting{Name: name, Type: kmsg.ConfigTypeString, Doc: doc, validate: func(v Value) *protocol.Error {
+		if commaBeforePrincipal.MatchString(v.text) {
+			return v.invalid("separate the principals with semicolons, as in User:alice;User:bob")
+		}
+
 		for principal := range strings.SplitSeq(v.text, ";") {
 			principal = strings.TrimSpace(principal)
 			if principal != "" && !strings.Contains(principal, ":") {
