@@ -166,10 +166,8 @@ func (a *applier) attempt(ctx context.Context, c *cobra.Command, p *plan) (err e
 		return a.reconcile(ctx, p)
 	}
 
-	history := History{Name: a.ifChanged, Size: historySize}
-	if a.atStartup {
-		history.Size = 1 // Starting nodes admit clients as soon as the history contains their file.
-	}
+	// Starting nodes admit clients as soon as the history contains their file.
+	history := History{Name: a.ifChanged, LatestOnly: a.atStartup}
 
 	var record []kadm.AlterConfig
 	err = p.withTimeout(ctx, func(ctx context.Context) (err error) {

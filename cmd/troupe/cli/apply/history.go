@@ -12,12 +12,8 @@ import (
 	"github.com/troupe-mq/troupe/actors/component/clusterinfo"
 )
 
-const (
-	// historySize is the number of runs that --if-changed retains to recognize a revert.
-	historySize = 32
-	// maxEntryBytes is the brokers' limit on the name of an unknown setting.
-	maxEntryBytes = 249
-)
+// maxEntryBytes is the brokers' limit on the name of an unknown setting.
+const maxEntryBytes = 249
 
 var (
 	// StartupHistory contains the files of `troupe server --apply`.
@@ -34,10 +30,8 @@ var (
 // Automatic runs skip a recorded file, so that they do not restore revoked access. The cluster
 // holds the record, because a record on the local disk would not cover new nodes.
 type History struct {
-	Name string
-	// Size is the maximum number of files. 0 retains all files, and stores several in each entry,
-	// because the number of settings is limited.
-	Size int
+	Name       string
+	LatestOnly bool // each file replaces the previous one
 }
 
 func (h History) prefix() string { return clusterinfo.AppliedFilePrefix + h.Name + "." }
@@ -76,24 +70,24 @@ func (h History) isUnconfirmedRevert(settings map[string]string, v version) bool
 	return isEarlierVersion && h.Contains(settings, v.comments)
 }
 
-// Add returns the changes to settings that record a file and evict the oldest files. A nil value
-// deletes a setting.
+// Add returns the changes to settings that record a file. A nil value deletes a setting.
 func (h History) Add(settings map[string]string, digests ...string) map[string]*string {
 	changes := map[string]*string{}
 	entries := h.Entries(settings)
 	suffix := "." + strings.Join(digests, ".")
 
-	// Concurrent writers each replace the entry with a longer copy, so no digest is lost.
-	if h.Size == 0 && len(entries) > 0 {
+	// Files with one digest share an entry, because the number of settings is limited. Concurrent
+	// writers each replace the entry with a longer copy, so no digest is lost.
+	if !h.LatestOnly && len(digests) == 1 && len(entries) > 0 {
 		if latest := entries[len(entries)-1]; len(latest+suffix) <= maxEntryBytes {
 			return map[string]*string{latest: nil, latest + suffix: new("true")}
 		}
 	}
 
 	var last int
-	for i, name := range entries {
+	for _, name := range entries {
 		_, _ = fmt.Sscanf(name, h.prefix()+"%d", &last) // A malformed name has no sequence number.
-		if h.Size > 0 && len(entries)-i >= h.Size {
+		if h.LatestOnly {
 			changes[name] = nil
 		}
 	}

@@ -7,13 +7,13 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-func TestHistoryRetainsLatestFiles(t *testing.T) {
-	h, other := History{"a", 3}, History{"ab", 1}
+func TestHistoryRetainsOnlyLatestFile(t *testing.T) {
+	h, other := History{Name: "a", LatestOnly: true}, History{Name: "ab"}
 	settings := metadata.MergeConfigs(nil, other.Add(nil, "0"), false)
 	for latest := range 20 {
 		settings = metadata.MergeConfigs(settings, h.Add(settings, fmt.Sprint(latest)), false)
 		for i := range 20 {
-			if want := i <= latest && i > latest-h.Size; h.Contains(settings, fmt.Sprint(i)) != want {
+			if want := i == latest; h.Contains(settings, fmt.Sprint(i)) != want {
 				t.Fatalf("file %d in %v: want %t", i, settings, want)
 			}
 		}
@@ -33,9 +33,13 @@ func TestHistoryRecognizesReverts(t *testing.T) {
 		}
 		return v
 	}
-	h := History{"helm", historySize}
+	h := History{Name: "helm"}
 	var settings map[string]string
-	for _, text := range []string{one + " # revision 0", two + " # revision 0", two + " # revision 1"} {
+	texts := []string{one + " # revision 0", two + " # revision 0"}
+	for i := range 100 { // A revert is recognized however old the file is.
+		texts = append(texts, fmt.Sprintf("topics: [{name: t%d}]", i))
+	}
+	for _, text := range append(texts, two+" # revision 1") {
 		settings = metadata.MergeConfigs(settings, h.Add(settings, parse(text).digests()...), false)
 	}
 	for name, c := range map[string]struct {
