@@ -118,7 +118,8 @@ const clientConventions = "- **Exit codes**: 0 for success, 1 for failure (inclu
 	"changes nothing and exits with code 1. `--dry-run` prints the plan and exits with code 0. " +
 	"A plan names its cluster on standard error. `troupe apply` uses `--allow` instead of `--yes`.\n" +
 	"- **Bootstrap servers**, in order of precedence: `--brokers`, `TROUPE_BROKERS` (which must not contradict " +
-	"`--profile`), the profile (`troupe profile --help`), `127.0.0.1:9092`. Set TLS, SASL and other options " +
+	"`--profile` or `TROUPE_PROFILE`), the profile (`troupe profile --help`), `127.0.0.1:9092`. " +
+	"Set TLS, SASL and other options " +
 	"with `-X name=value`. `--bootstrap-server` is an alias for `--brokers`.\n" +
 	"- **Admin API** commands such as `troupe cluster` use the same profile and credentials. Their address is " +
 	"`--address` or `admin.url`, by default the bootstrap servers with port + 2.\n" +

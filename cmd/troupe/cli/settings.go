@@ -159,7 +159,8 @@ func (t *Tool) configuredSettings() (settings, error) {
 	}
 
 	s := settings{}
-	if err := s.applyProfile(cmp.Or(t.profile, os.Getenv("TROUPE_PROFILE"))); err != nil {
+	profile := cmp.Or(t.profile, os.Getenv("TROUPE_PROFILE"))
+	if err := s.applyProfile(profile); err != nil {
 		return nil, err
 	}
 
@@ -172,7 +173,7 @@ func (t *Tool) configuredSettings() (settings, error) {
 	}
 
 	variables := environmentSettings()
-	if err := t.checkProfileAddresses(s, variables, flags); err != nil {
+	if err := checkProfileAddresses(profile, s, variables, flags); err != nil {
 		return nil, err
 	}
 	s.override(variables)
@@ -188,15 +189,15 @@ func (t *Tool) configuredSettings() (settings, error) {
 var addressSettings = []string{"bootstrap.servers", "admin.url", "schema.registry.url"}
 
 // checkProfileAddresses returns an error if a variable would redirect a command from the cluster of
-// its --profile. Ignoring the variable would still send the environment's credentials to that
-// cluster.
-func (t *Tool) checkProfileAddresses(profile, variables, flags settings) error {
+// the profile that --profile or TROUPE_PROFILE names. Ignoring the variable would still send the
+// environment's credentials to that cluster.
+func checkProfileAddresses(profileName string, profile, variables, flags settings) error {
 	sorted := func(list string) []string { return slices.Sorted(slices.Values(splitAddresses(list))) }
 
 	for _, name := range addressSettings {
 		// The bootstrap servers also determine the addresses that are not set.
 		selects := func(s settings) bool { return s[name] != "" || s["bootstrap.servers"] != "" }
-		profileSelects := t.profile != "" && selects(profile) && !selects(flags)
+		profileSelects := profileName != "" && selects(profile) && !selects(flags)
 
 		value, isSet := variables[name]
 		if !profileSelects || !isSet || slices.Equal(sorted(value), sorted(profile[name])) {
@@ -207,8 +208,8 @@ func (t *Tool) checkProfileAddresses(profile, variables, flags settings) error {
 		if os.Getenv(variable) == "" {
 			variable = setting{name: name}.envVar()
 		}
-		return fmt.Errorf("%s=%s contradicts --profile %s, whose %s is %s: unset the variable, or omit the flag",
-			variable, redactValue(name, value), t.profile, name, cmp.Or(redactValue(name, profile[name]), "not set"))
+		return fmt.Errorf("%s=%s contradicts the profile %s, whose %s is %s: unset the variable, or name no profile",
+			variable, redactValue(name, value), profileName, name, cmp.Or(redactValue(name, profile[name]), "not set"))
 	}
 	return nil
 }

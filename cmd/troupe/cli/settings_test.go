@@ -4,6 +4,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/spf13/cobra"
 )
 
 func TestProfileResolvesPlaceholders(t *testing.T) {
@@ -35,7 +37,7 @@ func TestMalformedSettingIsNotPrinted(t *testing.T) {
 	}
 }
 
-func TestVariablesCannotContradictProfileFlag(t *testing.T) {
+func TestVariablesCannotContradictNamedProfile(t *testing.T) {
 	t.Setenv("TROUPE_PROFILES", filepath.Join(t.TempDir(), "profiles.yaml"))
 	all := profiles{Current: "staging", Profiles: map[string]settings{
 		"staging": {"bootstrap.servers": "a:1,b:1"},
@@ -48,6 +50,7 @@ func TestVariablesCannotContradictProfileFlag(t *testing.T) {
 	staging := Tool{profile: "staging"}
 	for name, test := range map[string]struct {
 		tool            Tool
+		profileVariable string
 		variable, value string
 		wantErr         bool
 	}{
@@ -55,6 +58,7 @@ func TestVariablesCannotContradictProfileFlag(t *testing.T) {
 		"bootstrap servers": {tool: staging, variable: "TROUPE_X_BOOTSTRAP_SERVERS", value: "c:1", wantErr: true},
 		"admin API":         {tool: staging, variable: "TROUPE_ADMIN_ADDRESS", value: "c:3", wantErr: true},
 		"registry":          {tool: staging, variable: "TROUPE_X_SCHEMA_REGISTRY_URL", value: "c:8", wantErr: true},
+		"profile variable":  {profileVariable: "staging", variable: "TROUPE_BROKERS", value: "c:1", wantErr: true},
 		"same brokers":      {tool: staging, variable: "TROUPE_BROKERS", value: "b:1, a:1"},
 		"credentials":       {tool: staging, variable: "TROUPE_X_SASL_PASSWORD", value: "secret"},
 		"current profile":   {variable: "TROUPE_BROKERS", value: "c:1"},
@@ -62,6 +66,7 @@ func TestVariablesCannotContradictProfileFlag(t *testing.T) {
 		"brokers flag":      {tool: Tool{profile: "staging", brokers: "d:1"}, variable: "TROUPE_BROKERS", value: "c:1"},
 	} {
 		t.Run(name, func(t *testing.T) {
+			t.Setenv("TROUPE_PROFILE", test.profileVariable)
 			t.Setenv(test.variable, test.value)
 
 			_, err := test.tool.resolveSettings()
@@ -73,5 +78,17 @@ func TestVariablesCannotContradictProfileFlag(t *testing.T) {
 				t.Errorf("got error %v, want it to name %s", err, test.variable)
 			}
 		})
+	}
+}
+
+func TestProfileFlagRejectsEmptyName(t *testing.T) {
+	c := &cobra.Command{}
+	new(Tool).AddConnectionFlags(c)
+
+	if c.ParseFlags([]string{"--profile", ""}) == nil {
+		t.Error("an empty name was accepted")
+	}
+	if err := c.ParseFlags([]string{"--profile", "east"}); err != nil || ToolFromFlags(c).profile != "east" {
+		t.Errorf("got profile %q and error %v, want east", ToolFromFlags(c).profile, err)
 	}
 }

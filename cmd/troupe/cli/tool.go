@@ -3,6 +3,7 @@ package cli
 import (
 	"cmp"
 	"context"
+	"errors"
 	"os"
 	"os/signal"
 	"syscall"
@@ -41,10 +42,26 @@ func (t *Tool) AddConnectionFlags(c *cobra.Command) {
 	f.StringVarP(&t.brokers, "brokers", "b", "",
 		"comma-separated bootstrap servers, as host:port (env TROUPE_BROKERS; default "+defaultBrokers+")")
 	f.StringVar(&t.brokers, "bootstrap-server", "", "alias for --brokers")
-	f.StringVar(&t.profile, "profile", "", "connection profile to use (env TROUPE_PROFILE; see troupe profile --help)")
+	f.Var((*profileFlag)(&t.profile), "profile",
+		"connection profile to use (env TROUPE_PROFILE; see troupe profile --help)")
 	f.StringArrayVarP(&t.set, "config-opt", "X", nil,
 		"connection setting as name=value, using librdkafka names such as sasl.username (see "+
 			"troupe profile --help)")
+}
+
+// profileFlag rejects an empty name, because an unset shell variable would otherwise select another
+// cluster.
+type profileFlag string
+
+func (p *profileFlag) String() string { return string(*p) }
+func (p *profileFlag) Type() string   { return "string" }
+
+func (p *profileFlag) Set(name string) error {
+	if name == "" {
+		return errors.New("name a profile, or omit the flag")
+	}
+	*p = profileFlag(name)
+	return nil
 }
 
 // AddFlags adds the shared flags to c and its subcommands.
