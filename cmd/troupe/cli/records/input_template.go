@@ -152,7 +152,8 @@ func (t template) newRowReader(
 			switch {
 			case err == nil && mayBeCSV && hasQuotedCell(r, separators):
 				return nil, lines.errorf("%.100q has a quoted CSV cell, which a template cannot read: separate the "+
-					"cells with tabs and remove the quotes, use --format json, or use --raw to send exact bytes", line)
+					"cells with tabs and remove the quotes, use --format json, use %%k{json} or %%v{json} for a JSON "+
+					"string, or use --raw to send exact bytes", line)
 			case err == nil:
 				return r, nil
 			case isBlank:
@@ -169,11 +170,11 @@ func (t template) newRowReader(
 var quotedCell = regexp.MustCompile(`^"([^"]|"")*"?$`)
 
 // hasQuotedCell reports whether a field of r is a CSV cell whose quotes are not part of its
-// content. A JSON string without separators is not such a cell, because a schema requires its
-// quotes.
+// content. If the template has no CSV separator, a JSON string is not such a cell, because a schema
+// requires its quotes.
 func hasQuotedCell(r *kgo.Record, separators string) bool {
 	for _, field := range [][]byte{[]byte(r.Topic), r.Key, r.Value} {
-		if quotedCell.Match(field) && (!json.Valid(field) || bytes.ContainsAny(field, separators)) {
+		if quotedCell.Match(field) && (separators != "" || !json.Valid(field)) {
 			return true
 		}
 	}

@@ -47,7 +47,7 @@ if a record fails or no acknowledgement arrives within --timeout. A missing topi
 or --tombstone. To copy a topic with its schemas, use troupe topic export.
 
 Lines must be UTF-8, or UTF-16 with a byte order mark. The mark, the CR of CRLF and the blank rows of a table are
-removed. A template does not interpret CSV quotes, and rejects a cell that needs them. To send exact bytes, use --raw,
+removed. A template does not interpret CSV quotes, and rejects a cell that has them. To send exact bytes, use --raw,
 a length prefix such as %V{big32}%v, or %v for the whole input.
 
 If the schema registry has the subject TOPIC-key or TOPIC-value, the key or value must be JSON. It is validated and
