@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
@@ -12,18 +11,10 @@ import (
 	"github.com/troupe-mq/troupe/protocol/configdef"
 )
 
-func canDeleteRecords(c kadm.AlterConfig) bool {
-	if c.Name == configdef.DeletionProtection {
-		return c.Value == nil || !strings.EqualFold(*c.Value, "true")
-	}
-	return strings.Contains(c.Name, "retention") || strings.Contains(c.Name, "compaction") ||
-		slices.Contains([]string{"cleanup.policy", "remote.storage.enable", "remote.log.delete.on.disable"}, c.Name)
-}
-
 // validateSettings validates a change that can delete records, and returns its preview without
 // lines. It returns nil for any other change.
 func validateSettings(ctx context.Context, client *userClient, change *adminclient.TopicChange) (*preview, error) {
-	if !slices.ContainsFunc(change.Configs, canDeleteRecords) {
+	if !adminclient.CanAnyDeleteRecords(change.Configs) {
 		return nil, nil
 	}
 	if err := submitTopicChange(ctx, client, true, change); err != nil {
@@ -65,7 +56,7 @@ func previewSettings(
 		}
 		p.Lines = append(p.Lines, fmt.Sprintf("%s changes from %s to %s.",
 			s.Name, formatSetting(s.Name, s.Value), formatSetting(s.Name, after)))
-		if s.Name == configdef.DeletionProtection && canDeleteRecords(change.Configs[i]) {
+		if s.Name == configdef.DeletionProtection && adminclient.CanDeleteRecords(change.Configs[i], s.Value) {
 			p.Lines = append(p.Lines, "Without the protection, the topic and its records can be deleted.")
 		}
 	}

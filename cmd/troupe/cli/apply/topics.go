@@ -195,7 +195,7 @@ func (p *plan) diffConfigs(t topic, described []kadm.Config, into *batches[topic
 		}
 
 		c := newChange("update", "topic", t.Name, transition(name, old.Value, alter.Value))
-		if topics.CanDeleteRecords(alter, old.MaybeValue()) {
+		if adminclient.CanDeleteRecords(alter, old.MaybeValue()) {
 			c.Requires = []string{dataLoss}
 		}
 		alters = append(alters, alter)

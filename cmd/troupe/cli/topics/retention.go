@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
-	"strings"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
@@ -19,9 +18,7 @@ import (
 func findRetentionRisks(
 	ctx context.Context, s *cli.Session, kind string, names []string, changes []kadm.AlterConfig,
 ) (map[string][]string, error) {
-	// An unknown current value is the worst case, so the settings are needed only if a change is
-	// unsafe in that case.
-	if !slices.ContainsFunc(changes, func(c kadm.AlterConfig) bool { return CanDeleteRecords(c, "") }) {
+	if !adminclient.CanAnyDeleteRecords(changes) {
 		return nil, nil
 	}
 
@@ -34,7 +31,7 @@ func findRetentionRisks(
 		}
 
 		for _, c := range changes {
-			if CanDeleteRecords(c, current[c.Name]) {
+			if adminclient.CanDeleteRecords(c, current[c.Name]) {
 				effect := cli.IfElse(c.Name == configdef.DeletionProtection,
 					"permits deleting the topic and its records", "can delete existing records")
 				risks[r.Name] = append(risks[r.Name], fmt.Sprintf("this change of %s (currently %s) %s",
@@ -87,28 +84,4 @@ func alterTopicsWithPreview(
 // DescribeCleanup returns sentences about the records that a counted change deletes.
 func DescribeCleanup(c *adminclient.TopicChange) []string {
 	return c.DescribeCleanup(func(n int64) string { return strconv.FormatInt(n, 10) })
-}
-
-// CanDeleteRecords reports whether a change can lower a retention limit or the minimum compaction
-// lag, add a cleanup policy, or disable tiered storage or the deletion protection. It assumes so if
-// the change restores a default, or if current is empty because the value is unknown.
-func CanDeleteRecords(c kadm.AlterConfig, current string) bool {
-	switch strings.TrimPrefix(strings.TrimPrefix(c.Name, "log."), "cleaner.") {
-	case "retention.ms", "retention.bytes", "delete.retention.ms", "min.compaction.lag.ms":
-		if c.Value == nil {
-			return true
-		}
-		before, parseErr := strconv.ParseInt(current, 10, 64)
-		after, _ := strconv.ParseInt(configdef.Trim(*c.Value), 10, 64) // The broker rejects invalid values.
-		isLimited := after >= 0
-		mayHaveBeenUnlimited := parseErr != nil || before < 0
-		return isLimited && (mayHaveBeenUnlimited || after < before)
-	case "remote.storage.enable", configdef.DeletionProtection:
-		isOff := func(value string) bool { return strings.EqualFold(configdef.Trim(value), "false") }
-		return !isOff(current) && (c.Value == nil || isOff(*c.Value))
-	case "cleanup.policy":
-		isNew := func(policy string) bool { return !slices.Contains(configdef.List(current), policy) }
-		return c.Value == nil || (c.Op != kadm.SubtractConfig && slices.ContainsFunc(configdef.List(*c.Value), isNew))
-	}
-	return false
 }

@@ -1,6 +1,10 @@
 package topics
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/troupe-mq/troupe/actors/client/adminclient"
+)
 
 func TestCanDeleteRecords(t *testing.T) {
 	for _, test := range []struct {
@@ -15,9 +19,10 @@ func TestCanDeleteRecords(t *testing.T) {
 		{"remote.storage.enable=TRUE", "true", false}, {"local.retention.ms=1", "2", false},
 		{"delete.retention.ms=1", "2", true}, {"log.cleaner.min.compaction.lag.ms=1", "2", true},
 		{"min.compaction.lag.ms=1", "0", false},
+		{"max.compaction.lag.ms=1", "2", true}, {"log.cleaner.max.compaction.lag.ms=3", "2", false},
 	} {
 		changes, err := ParseConfigChanges([]string{test.change}, nil)
-		if err != nil || CanDeleteRecords(changes[0], test.current) != test.want {
+		if err != nil || adminclient.CanDeleteRecords(changes[0], test.current) != test.want {
 			t.Errorf("wrong result for %+v (error %v)", test, err)
 		}
 	}
