@@ -21,6 +21,9 @@ type Token struct {
 	Issued    int64    `json:"Issued"`
 	Expires   int64    `json:"Expires"`   // extended by renewal
 	MaxExpiry int64    `json:"MaxExpiry"` // upper bound for Expires
+	// PlainUsers lists the user names of the owner and the requester if a users file or JAAS entry
+	// defined them at the token's creation. A node rejects the token unless it knows these users.
+	PlainUsers []string `json:"PlainUsers,omitempty"`
 
 	Unknown Unknown `json:"-"`
 }

@@ -178,7 +178,7 @@ func credentialSize(c metadata.Credential) int {
 
 func tokenSize(t metadata.Token) int {
 	return entityBytes + jsonStringSize(t.ID) + jsonStringSize(t.Owner) + jsonStringSize(t.Requester) +
-		sum(t.Renewers, jsonStringSize)
+		sum(t.Renewers, jsonStringSize) + sum(t.PlainUsers, jsonStringSize)
 }
 
 // jsonStringSize returns the encoded size of s, including quotes and a separator.

@@ -285,6 +285,17 @@ func (c tokenCluster) Setting(name string) configdef.Value {
 	return c.Cluster.Setting(name)
 }
 
+// ListenerSecurity defines the PLAIN user pat.
+func (tokenCluster) ListenerSecurity() *authn.Security {
+	security, err := authn.New(authn.Options{Settings: map[string]string{
+		"sasl.jaas.config": `org.apache.kafka.common.security.plain.PlainLoginModule required user_pat="secret";`,
+	}})
+	if err != nil {
+		panic(err)
+	}
+	return security
+}
+
 // withAuthenticatedSession wraps a handler so that it runs in a session that may use the delegation
 // token APIs.
 func withAuthenticatedSession(t *testing.T, handle func(*Call)) func(*Call) {
@@ -303,6 +314,19 @@ func withAuthenticatedSession(t *testing.T, handle func(*Call)) func(*Call) {
 	return func(c *Call) {
 		c.Connection.Session, c.From.Principal = session, session.Principal()
 		handle(c)
+	}
+}
+
+func TestDelegationTokenRecordsPlainUsers(t *testing.T) {
+	c := tokenCluster{newFakeCluster(t, 3)}
+	for owner, want := range map[string]string{"pat": "pat", "CN=bob": ""} {
+		created := callHandler[*kmsg.CreateDelegationTokenResponse](t, c,
+			withAuthenticatedSession(t, createDelegationToken),
+			&kmsg.CreateDelegationTokenRequest{OwnerPrincipalType: new("User"), OwnerPrincipalName: &owner})
+		token, exists := c.Image().Tokens[created.TokenID]
+		if got := strings.Join(token.PlainUsers, ","); !exists || got != want {
+			t.Errorf("%s: got PLAIN users %q and error code %d, want %q", owner, got, created.ErrorCode, want)
+		}
 	}
 }
 

@@ -140,6 +140,9 @@ func (c *Call) newToken(request *kmsg.CreateDelegationTokenRequest) (t metadata.
 		t.Renewers = append(t.Renewers, authz.Principal{Type: r.PrincipalType, Name: r.PrincipalName}.String())
 	}
 
+	// This must precede the check of the session, which then detects a concurrent removal of its user.
+	t.PlainUsers = c.Cluster.ListenerSecurity().PlainUsers(owner.Name, c.Principal().Name)
+
 	err = c.checkTokenRequestsAllowed()
 	switch {
 	case err != nil && err != errTokensDisabled:

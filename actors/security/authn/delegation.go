@@ -4,6 +4,7 @@ import (
 	"crypto/hmac"
 	"crypto/sha512"
 	"encoding/base64"
+	"slices"
 	"sync"
 	"time"
 
@@ -23,6 +24,7 @@ func DelegationSecret(key, id string) []byte {
 // delegationTokens derives SCRAM credentials for delegation tokens.
 type delegationTokens struct {
 	users       Users
+	isPlainUser func(name string) bool
 	key         string // delegation.token.secret.key; empty disables tokens
 	now         func() time.Time
 	clusterTime func() time.Time
@@ -79,7 +81,17 @@ func (d *delegationTokens) credential(mech sasl.Scram, id string) sasl.Credentia
 // lookupValid returns a token and reports whether it is currently valid.
 func (d *delegationTokens) lookupValid(id string) (metadata.Token, bool) {
 	t, ok := d.users.Token(id)
-	return t, ok && t.IsValidAt(d.clusterTime().UnixMilli())
+	return t, ok && t.IsValidAt(d.clusterTime().UnixMilli()) && !slices.ContainsFunc(t.PlainUsers, d.isRemoved)
+}
+
+// isRemoved reports whether a PLAIN user was removed without becoming a SCRAM user. Its tokens are
+// only rejected, not deleted, because this node's configuration may be out of date.
+func (d *delegationTokens) isRemoved(user string) bool {
+	if d.isPlainUser(user) {
+		return false
+	}
+	_, isScramUser := d.users.UserEpoch(user)
+	return !isScramUser
 }
 
 // account returns the accountCheck of a token.

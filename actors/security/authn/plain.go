@@ -64,6 +64,9 @@ func (l *Listener) newPasswordVerifier(in listenerSettings) (passwordVerifier, e
 	if len(files) > 0 {
 		l.security.watched = append(l.security.watched, file)
 	}
+	l.security.plainSources = append(l.security.plainSources, func(user string) bool {
+		return len(configured[user]) > 0 || len((*file.Get())[user]) > 0
+	})
 
 	return func(user, password string) accountCheck {
 		// This must precede the read of the credential; see scramAccount.
@@ -78,6 +81,21 @@ func (l *Listener) newPasswordVerifier(in listenerSettings) (passwordVerifier, e
 		}
 		return nil
 	}, nil
+}
+
+// PlainUsers returns those of the names that a users file or JAAS entry of any listener defines.
+// s may be nil.
+func (s *Security) PlainUsers(names ...string) (defined []string) {
+	for _, name := range names {
+		if s != nil && s.isPlainUser(name) && !slices.Contains(defined, name) {
+			defined = append(defined, name)
+		}
+	}
+	return defined
+}
+
+func (s *Security) isPlainUser(name string) bool {
+	return slices.ContainsFunc(s.plainSources, func(defines func(string) bool) bool { return defines(name) })
 }
 
 // matches reports whether password is valid for user, using constant-time comparison.

@@ -71,8 +71,9 @@ type Security struct {
 	web              *Web
 	sources          []*listenerStores
 	watched          []filewatch.Reloader
-	keySets          []*keySet      // JWKS caches of remote issuers
-	jwtVerifiers     []*jwtVerifier // of the listeners that enable OAUTHBEARER
+	plainSources     []func(user string) bool // report whether a listener's users file or JAAS entry has the user
+	keySets          []*keySet                // JWKS caches of remote issuers
+	jwtVerifiers     []*jwtVerifier           // of the listeners that enable OAUTHBEARER
 	loginLimiter     loginLimiter
 	localDecoys      *sasl.Decoys // derived from a per-process secret
 	delegationTokens *delegationTokens
@@ -115,6 +116,7 @@ func New(o Options) (*Security, error) {
 
 	s.delegationTokens = &delegationTokens{
 		users:       o.Users,
+		isPlainUser: s.isPlainUser,
 		key:         s.settings[configdef.TokenSecret].Text(),
 		now:         o.Now,
 		clusterTime: o.ClusterTime,
