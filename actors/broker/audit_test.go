@@ -2,6 +2,7 @@ package broker_test
 
 import (
 	"bytes"
+	"context"
 	"encoding/json"
 	"fmt"
 	"net/http"
@@ -12,11 +13,18 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/sr"
 
 	"github.com/troupe-mq/troupe/actors/broker"
+	"github.com/troupe-mq/troupe/actors/broker/registryhook"
+	"github.com/troupe-mq/troupe/actors/mirror"
+	"github.com/troupe-mq/troupe/actors/node"
 	"github.com/troupe-mq/troupe/actors/security/audit"
 	"github.com/troupe-mq/troupe/actors/security/authz"
+	"github.com/troupe-mq/troupe/raft/metadata"
+	"github.com/troupe-mq/troupe/storage/memory"
 	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // Every denied HTTP request is audited with the client address, whichever handler denies it.
@@ -74,6 +82,10 @@ func countAuditEvents(t *testing.T, file string) map[string]int {
 
 	counts := map[string]int{}
 	for line := range bytes.Lines(text) {
+		if !bytes.HasSuffix(line, []byte("\n")) { // The node is still writing it.
+			break
+		}
+
 		var e struct {
 			Status    int `json:"status_id"`
 			API       struct{ Operation string }
@@ -96,6 +108,7 @@ func countAuditEvents(t *testing.T, file string) map[string]int {
 func TestAuditLogRecordsEveryAdministrativeChange(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "audit.log")
 	b, options := startSecuredBroker(t, func(c *broker.Config) {
+		hooksOf(c).Registry = registryhook.New("127.0.0.1:0")
 		hooksOf(c).Audit = audit.Options{
 			File: file, Allowed: []authz.Operation{authz.Create, authz.Delete, authz.Alter, authz.AlterConfigs},
 		}
@@ -123,6 +136,11 @@ func TestAuditLogRecordsEveryAdministrativeChange(t *testing.T) {
 	}
 
 	commitBillingOffset(t, client, 0)
+	for i := range 200 {
+		group := fmt.Sprint("reset-", i)
+		want = append(want, "OffsetCommit group.offsets_set "+group)
+		check(admin.CommitOffsets(ctx, group, kadm.Offsets{"orders": {0: {Topic: "orders"}}}))
+	}
 	check(admin.CreateTopics(ctx, 1, 1, nil, topics...))
 	check(admin.DeleteTopics(ctx, topics...))
 	check(admin.DeleteRecords(ctx, kadm.Offsets{"orders": {0: {Topic: "orders"}}}))
@@ -131,6 +149,15 @@ func TestAuditLogRecordsEveryAdministrativeChange(t *testing.T) {
 	check(admin.AlterUserSCRAMs(ctx, nil,
 		[]kadm.UpsertSCRAM{{User: "bob", Mechanism: kadm.ScramSha256, Iterations: 4096, Password: "secret"}}))
 	allowAlice(t, client, kadm.OpWrite)
+
+	registry, err := sr.NewClient(sr.URLs(b.Addresses().RegistryURL), sr.BasicAuth("admin", "secret"),
+		sr.HTTPClient(http.DefaultClient))
+	check(nil, err)
+	for range 2 { // The second registration creates no version.
+		check(registry.CreateSchema(ctx, "s", sr.Schema{Schema: `"int"`}))
+	}
+	check(registry.DeleteSubject(ctx, "s", sr.SoftDelete))
+	want = append(want, "DELETE /subjects/s registry.changed subject s")
 
 	// The admin API's own rate limit denies some of these requests. The rest lack their parameters.
 	const path = "/admin/maintenance"
@@ -148,7 +175,58 @@ func TestAuditLogRecordsEveryAdministrativeChange(t *testing.T) {
 			t.Errorf("the audit log lacks %q", event)
 		}
 	}
+	if got := counts["POST /subjects/s/versions registry.changed subject s"]; got != 1 {
+		t.Errorf("the audit log has %d registrations, want 1", got)
+	}
 	if got := counts["POST "+path+"  kafka-cluster"]; got != httpChanges || got == 0 {
 		t.Errorf("the audit log has %d of %d HTTP changes", got, httpChanges)
 	}
+}
+
+func TestAuditLogRecordsChangesOfMirror(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "audit.log")
+	withACLs := func(c *broker.Config) {
+		c.Settings = map[string]string{
+			"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+			"super.users":           "User:ANONYMOUS",
+		}
+	}
+	source, client := startConsoleBrokerWith(t, withACLs)
+	b := startSingleBroker(t, memory.New(), func(c *broker.Config) {
+		withACLs(c)
+		hooksOf(c).Audit = audit.Options{File: file, Allowed: []authz.Operation{authz.All}}
+	})
+	defer stopBrokers(t, b)
+	awaitEvent := func(event string) {
+		t.Helper()
+		polltest.Eventually(t, "the audit log has "+event, func(context.Context) error {
+			if counts := countAuditEvents(t, file); counts[event] == 0 {
+				return fmt.Errorf("got %v", counts)
+			}
+			return nil
+		})
+	}
+
+	createTopic(t, client, "orders", 1, nil)
+	allowAlice(t, client, kadm.OpRead)
+	err := b.Internal().(*node.Node).Mirrors().Create(t.Context(), "m", mirror.Definition{
+		Source:  &metadata.MirrorSource{Brokers: []string{source.Addresses().Kafka[0].Advertised}},
+		Options: &metadata.MirrorOptions{Topics: "orders", ACLs: true, SyncIntervalMS: 100},
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	awaitEvent("Sync topic.created orders")
+	awaitEvent("Sync acl.created acl ALLOW User:alice from * to READ TOPIC:LITERAL:orders")
+
+	admin := kadm.NewClient(client)
+	if _, err := admin.CreatePartitions(t.Context(), 1, "orders"); err != nil {
+		t.Fatal(err)
+	}
+	change := []kadm.AlterConfig{{Name: "max.message.bytes", Value: new("2000000")}}
+	if _, err := admin.AlterTopicConfigs(t.Context(), change, "orders"); err != nil {
+		t.Fatal(err)
+	}
+	awaitEvent("Sync topic.partitions_added orders")
+	awaitEvent("Sync topic.config_changed orders")
 }

@@ -43,6 +43,9 @@ type Options struct {
 	Shares   Shares
 	Dial     source.Dialer
 	Registry host.Provider
+	// Audited is like Topics, but logs and audits each change as that of the named mirror. A mirror
+	// must use it to copy topics, settings and ACLs.
+	Audited func(mirror string) topicadmin.Cluster
 	// LeadersChanged fires after a local replica becomes a leader, and when a new leader is announced.
 	LeadersChanged *nodectx.Signal
 	// HasSpace reports whether a node's disk can receive mirrored records.

@@ -207,6 +207,7 @@ func (s *syncer) syncTopic(
 ) error {
 	from := s.layout.Topics[name]
 	t := s.topics[name]
+	cluster := s.options.Audited(s.mirror.Name)
 	switch {
 	case from.Err != nil:
 		return from.Err
@@ -219,31 +220,18 @@ func (s *syncer) syncTopic(
 	case t == nil:
 		n := s.newTopic(name, from, settings)
 		n.Budget = budget
-		_, err := topicadmin.Create(ctx, s.options.Topics, n)
+		_, err := topicadmin.Create(ctx, cluster, n)
 		return err
 	case len(t.Partitions) < len(from.Partitions):
-		err := topicadmin.AddPartitions(ctx, s.options.Topics, t, len(from.Partitions), nil, budget, false)
+		err := topicadmin.AddPartitions(ctx, cluster, t, len(from.Partitions), nil, budget, false)
 		if err != nil {
 			return err
 		}
 	}
 
-	return s.syncSettings(ctx, t, settings)
-}
-
-// syncSettings applies and logs the changed settings of t's source.
-func (s *syncer) syncSettings(ctx context.Context, t *metadata.Topic, settings source.Settings) error {
-	changed := s.changedSettings(t, settings)
-	if len(changed) == 0 {
-		return nil
+	if changed := s.changedSettings(t, settings); len(changed) > 0 {
+		return topicadmin.SetConfigs(ctx, cluster, t, changed)
 	}
-	if err := topicadmin.SetConfigs(ctx, s.options.Topics, t, changed); err != nil {
-		return err
-	}
-
-	attrs := []any{"event", "topic.config_changed", "topic", t.Name, "mirror", s.mirror.Name}
-	s.node.Log.Info("mirror changed the topic configuration",
-		append(attrs, configdef.ChangeAttrs(configdef.Changes(t.Configs, configdef.SetAll(changed), false))...)...)
 	return nil
 }
 

@@ -75,8 +75,9 @@ func TestNewTopicsShareCommitsAndReplicaLimit(t *testing.T) {
 
 		m := &metadata.Mirror{Name: "m", Options: metadata.MirrorOptions{Topics: ".*"}}
 		selector, _ := source.NewSelector(m.Options)
+		audited := func(string) topicadmin.Cluster { return cluster }
 		s := syncer{
-			Service: NewService(node, Options{Topics: cluster}), mirror: m,
+			Service: NewService(node, Options{Topics: cluster, Audited: audited}), mirror: m,
 			client: fixedLayout{layout: layout}, selector: selector,
 		}
 		if err := s.syncTopics(t.Context()); err != nil {

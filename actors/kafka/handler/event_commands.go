@@ -3,11 +3,15 @@ package handler
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"maps"
+	"net"
+	"net/netip"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/troupe-mq/troupe/actors/security/audit"
 	"github.com/troupe-mq/troupe/actors/security/authz"
 	"github.com/troupe-mq/troupe/actors/supervisor"
 	"github.com/troupe-mq/troupe/raft/metadata"
@@ -25,7 +29,20 @@ func (c *Call) logMetadataChanges() {
 	}
 }
 
-// loggingCluster logs the changes that one request makes through a Cluster.
+// LogMirrorChanges returns a Cluster that logs and audits the changes of the named mirror like those
+// of a client. Their principal is Mirror:NAME, and their address is the loopback address.
+func LogMirrorChanges(c Cluster, log *slog.Logger, mirror string) Cluster {
+	host := netip.AddrFrom4([4]byte{127, 0, 0, 1})
+	client := authz.Client{Principal: authz.Principal{Type: "Mirror", Name: mirror}, Host: host}
+	return &loggingCluster{Cluster: c, from: requester{
+		log:      log.With("mirror", mirror),
+		auditLog: c.Audit(),
+		request:  audit.Decision{Client: client, Service: "Mirror", API: "Sync"},
+		client:   &net.IPAddr{IP: host.AsSlice()},
+	}}
+}
+
+// loggingCluster logs the changes that one request or mirror makes through a Cluster.
 type loggingCluster struct {
 	Cluster
 	from requester

@@ -26,7 +26,7 @@ type adminChange struct {
 	operation authz.Operation // Create, Delete, Alter or AlterConfigs, regardless of the required ACL
 	resources []authz.Resource
 	settings  []configdef.Change
-	isRoutine bool // applications also make this change, so the audit log's rate limits apply
+	isRoutine bool // see audit.Change
 }
 
 // newAdminChange returns a change that alters the cluster resource.
@@ -84,10 +84,11 @@ func (r requester) logUnconfirmed(change adminChange, err error) {
 // authorization has a separate event, because it precedes the validation.
 func (r requester) auditChange(change adminChange, isUnconfirmed bool) {
 	d := r.request
-	d.Operation, d.Allowed, d.IsExempt = change.operation, true, !change.isRoutine
+	d.Operation, d.Allowed, d.IsExempt = change.operation, true, true
 	for resources := range slices.Chunk(change.resources, maxLoggedItems) {
 		d.Change = &audit.Change{
-			Event: change.event, Resources: resources, Settings: change.settings, IsUnconfirmed: isUnconfirmed,
+			Event: change.event, Resources: resources, Settings: change.settings,
+			IsUnconfirmed: isUnconfirmed, IsRoutine: change.isRoutine,
 		}
 		r.auditLog.Record(d)
 	}

@@ -17,6 +17,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/troupe-mq/troupe/actors/monitoring/logthrottle"
 	"github.com/troupe-mq/troupe/actors/security/authz"
 	"github.com/troupe-mq/troupe/actors/security/preauth"
 	"github.com/troupe-mq/troupe/protocol/configdef"
@@ -28,6 +29,13 @@ const (
 	maxEventsPerSecond       = 2000
 	maxClientEventsPerSecond = 50
 	maxQueuedEvents          = 4096 // events waiting to be written
+)
+
+// Numbers of routine changes per minute that skip the rate limits. An administrator changes many
+// resources a few times each, whereas an application repeats its change.
+const (
+	maxExemptPerResource  = 5      // for each principal
+	maxExemptPerPrincipal = 10_000 // bounds an application with more resources than a Keyed can track
 )
 
 // closeTimeout is the maximum time that a blocked file can delay Close.
@@ -55,7 +63,8 @@ type Decision struct {
 	// Change is set for the additional event that follows an administrative change. It replaces
 	// Resource.
 	Change *Change
-	// IsExempt skips the rate limits, which would omit part of a large administrative change.
+	// IsExempt skips the rate limits, which would omit part of a large administrative change. See
+	// also Change.IsRoutine.
 	IsExempt bool
 }
 
@@ -65,6 +74,9 @@ type Change struct {
 	Resources     []authz.Resource
 	Settings      []configdef.Change
 	IsUnconfirmed bool // the change was submitted, and may have been committed
+	// IsRoutine means that applications make the same change, so its exemption from the rate limits
+	// ends if the principal repeats it on the first resource.
+	IsRoutine bool
 }
 
 // Log is an audit log. It is safe for concurrent use, and a nil Log discards all decisions.
@@ -76,6 +88,8 @@ type Log struct {
 	err     error // error from closing the file; set before done is closed
 
 	totalDropped atomic.Uint64
+
+	exemptByResource, exemptByPrincipal logthrottle.Keyed // count routine changes
 
 	mu             sync.Mutex
 	closed         bool
@@ -120,7 +134,7 @@ func (l *Log) Record(d Decision) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 
-	isAdmitted := d.IsExempt || l.allowEvent(preauth.SourcePrefix(d.Client.Host), now.Unix())
+	isAdmitted := l.claimExemption(d, now) || l.allowEvent(preauth.SourcePrefix(d.Client.Host), now.Unix())
 	if l.closed || !isAdmitted {
 		l.dropped++
 		l.totalDropped.Add(1)
@@ -149,6 +163,20 @@ func (l *Log) Dropped() uint64 {
 		return 0
 	}
 	return l.totalDropped.Load()
+}
+
+// claimExemption reports whether d skips the rate limits, and counts it if it is a routine change.
+func (l *Log) claimExemption(d Decision, now time.Time) bool {
+	if !d.IsExempt || d.Change == nil || !d.Change.IsRoutine {
+		return d.IsExempt
+	}
+
+	key := [2]any{d.Client.Principal, d.Change.Resources[0]}
+	ok, _ := l.exemptByResource.AllowN(now, key, time.Minute, maxExemptPerResource)
+	if ok {
+		ok, _ = l.exemptByPrincipal.AllowN(now, d.Client.Principal, time.Minute, maxExemptPerPrincipal)
+	}
+	return ok
 }
 
 // allowEvent reports whether an event is within the rate limits for the given Unix second, and

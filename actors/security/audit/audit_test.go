@@ -8,8 +8,10 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/troupe-mq/troupe/actors/security/authz"
 	"github.com/troupe-mq/troupe/protocol/configdef"
@@ -198,6 +200,37 @@ func TestExemptChangesAreNotRateLimited(t *testing.T) {
 	for _, want := range []string{`"changes":[{"name":"retention.ms","old":null,"new":"1"}]`, `"status_id":0`} {
 		if !bytes.Contains(lines[0], []byte(want)) {
 			t.Errorf("got %s, want %s", lines[0], want)
+		}
+	}
+}
+
+func TestRoutineChangesAreExemptUntilRepeated(t *testing.T) {
+	l, _ := openTestLog(t)
+	defer l.Close()
+	now := time.Now()
+	countExempt := func(user string, groups, rounds int) (n int) {
+		d := newDecision(1, authz.Alter, true)
+		d.Client.Principal.Name, d.IsExempt = user, true
+		for i := range groups * rounds {
+			group := authz.Resource{Kind: authz.Group, Name: strconv.Itoa(i % groups)}
+			d.Change = &Change{Resources: []authz.Resource{group}, IsRoutine: true}
+			if l.claimExemption(d, now) {
+				n++
+			}
+		}
+		return n
+	}
+
+	for _, c := range []struct {
+		user                 string
+		groups, rounds, want int
+	}{
+		{"reconnecting", 1, 1000, maxExemptPerResource},
+		{"large", 6000, 4, maxExemptPerPrincipal},
+		{"admin", 200, 2, 400},
+	} {
+		if got := countExempt(c.user, c.groups, c.rounds); got != c.want {
+			t.Errorf("%s: got %d exempt changes, want %d", c.user, got, c.want)
 		}
 	}
 }

@@ -380,20 +380,19 @@ func (g *Gate) writeAuditEvent(r *http.Request, v Caller, o authz.Operation, den
 
 func (g *Gate) auditResource(r *http.Request, v Caller, o authz.Operation, resource authz.Resource, denial *Denial) {
 	markDenialAudited(r, denial)
+
+	isChange := o == authz.Alter || o == authz.AlterConfigs || o == authz.Delete
+	d := auditRequest(r, v, o)
+	d.Resource, d.Allowed, d.IsExempt = resource, denial == nil, denial == nil && isChange
+	g.options.Audit.Record(d)
+}
+
+// auditRequest returns the fields of an audit event that identify a request.
+func auditRequest(r *http.Request, v Caller, o authz.Operation) audit.Decision {
 	if v.IsAdmin {
 		v.Principal = adminPrincipal
 	}
-
-	isChange := o == authz.Alter || o == authz.AlterConfigs || o == authz.Delete
-	g.options.Audit.Record(audit.Decision{
-		Client:    v.Client,
-		Service:   "HTTP",
-		API:       r.Method + " " + r.URL.Path,
-		Operation: o,
-		Resource:  resource,
-		Allowed:   denial == nil,
-		IsExempt:  denial == nil && isChange,
-	})
+	return audit.Decision{Client: v.Client, Service: "HTTP", API: r.Method + " " + r.URL.Path, Operation: o}
 }
 
 // adminPrincipal represents admin token holders in the audit log.

@@ -12,6 +12,7 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/schemaregistry"
 	"github.com/troupe-mq/troupe/actors/schemaregistry/host"
+	"github.com/troupe-mq/troupe/actors/security/authz"
 	"github.com/troupe-mq/troupe/actors/web/httpauth"
 	"github.com/troupe-mq/troupe/protocol/registry"
 )
@@ -123,9 +124,21 @@ func (r *request) execute(c registry.Command) (registry.Result, error) {
 	c.Caller = r.gate.TenantOf(r.caller)
 	result, err := r.service.Execute(r.ctx, c)
 	if err == nil {
-		r.gate.LogRegistryChange(r.http, r.caller, string(c.Operation), c.Subject)
+		r.gate.LogRegistryChange(r.http, r.caller, auditedOperation(c.Operation), string(c.Operation), c.Subject)
 	}
 	return result, err
+}
+
+// auditedOperation classifies a change for the audit log, regardless of the ACL that it requires.
+func auditedOperation(o registry.Operation) authz.Operation {
+	switch o {
+	case registry.Register, registry.Merge:
+		return authz.Create
+	case registry.DeleteVersion, registry.DeleteSubject, registry.DeleteContext:
+		return authz.Delete
+	default:
+		return authz.AlterConfigs
+	}
 }
 
 func (r *request) flag(name string) bool { return strings.EqualFold(r.query.Get(name), "true") }
