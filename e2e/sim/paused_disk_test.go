@@ -64,6 +64,19 @@ func TestPausedCoordinatorDiskDelaysNoOffsetCommit(t *testing.T) {
 	})
 }
 
+func TestPausedMetadataFollowerDiskDelaysNoNewProducer(t *testing.T) {
+	runPartitionTest(t, func(c *partitionCluster) {
+		paused := (c.Machines[0].Process.Node.MetaLeader() + 1) % 3
+		c.Machines[paused].Disk.Hung = true
+
+		response, _ := c.request(paused, &kmsg.InitProducerIDRequest{}).(*kmsg.InitProducerIDResponse)
+
+		if response == nil || response.ErrorCode != 0 {
+			t.Errorf("got %+v, want a producer ID", response)
+		}
+	})
+}
+
 func TestPausedLeaderDiskIsNoCopy(t *testing.T) {
 	for name, weaken := range map[string]func(*partitionCluster){
 		"a follower is paused too": func(c *partitionCluster) { c.Machines[1].Disk.Hung = true },

@@ -142,6 +142,11 @@ func ProducerIDBlockCommand(random uint64) Command {
 	return Command{AllocateProducerIDs: &AllocateProducerIDs{Count: ProducerIDBlockSize, Random: max(random, 1)}}
 }
 
+// IsProducerIDBlock reports whether c is a ProducerIDBlockCommand.
+func (c *Command) IsProducerIDBlock() bool {
+	return c.AllocateProducerIDs != nil && c.AllocateProducerIDs.Random != 0
+}
+
 // BarrierCommand returns a command that only consumes a producer ID. Once it is applied, the
 // image includes all earlier commits.
 func BarrierCommand() Command { return Command{AllocateProducerIDs: &AllocateProducerIDs{Count: 1}} }

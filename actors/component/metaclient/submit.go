@@ -66,8 +66,16 @@ const submitRetryInterval = 50 * time.Millisecond
 
 // Submit commits a command to the metadata Raft group, forwarding it to the leader if necessary. It
 // returns once the local image includes the result. The change is charged to metadata.CallerOf(ctx).
+//
+// A block of producer IDs is usable without the image, so that a pause of this node's disk delays
+// no new producer.
 func (cl *Client) Submit(ctx context.Context, c metadata.Command) (metadata.Result, error) {
-	return cl.RetryOnLeader(ctx, func() (Outcome, error) { return cl.submitOnce(ctx, c) })
+	attempt := func() (Outcome, error) { return cl.submitOnce(ctx, c) }
+	if c.IsProducerIDBlock() {
+		outcome, err := cl.retryUntilAccepted(ctx, attempt)
+		return outcome.result(), err
+	}
+	return cl.RetryOnLeader(ctx, attempt)
 }
 
 // Commit is like Submit, but returns the rejection of a command as an error.
@@ -82,28 +90,36 @@ func (cl *Client) Commit(ctx context.Context, c metadata.Command) error {
 // RetryOnLeader calls attempt until a metadata leader accepts the request, then waits until the local image includes
 // the result. It never retries an attempt whose outcome is unknown.
 func (cl *Client) RetryOnLeader(ctx context.Context, attempt func() (Outcome, error)) (metadata.Result, error) {
+	outcome, err := cl.retryUntilAccepted(ctx, attempt)
+	if err != nil {
+		return metadata.Result{}, err
+	}
+	return outcome.result(), cl.waitForApplied(ctx, outcome)
+}
+
+func (cl *Client) retryUntilAccepted(ctx context.Context, attempt func() (Outcome, error)) (Outcome, error) {
 	for {
 		if ctx.Err() != nil { // otherwise the change could be applied after the client saw it fail
-			return metadata.Result{}, errExpiredBeforeSubmit
+			return Outcome{}, errExpiredBeforeSubmit
 		}
 
 		outcome, err := attempt()
 		switch {
 		case err == nil && outcome.Unknown:
-			return metadata.Result{}, errUnknownOutcome
+			return Outcome{}, errUnknownOutcome
 		case err == nil && !outcome.NotLeader:
-			return outcome.result(), cl.waitForApplied(ctx, outcome)
+			return outcome, nil
 		case err != nil && !errors.Is(err, ErrNoLeader):
 			// Only ErrNoLeader proves that nothing was sent. After any other error, the leader may
 			// have proposed the command, and a retry could apply it twice.
-			return metadata.Result{}, leaderTimeoutError(err)
+			return Outcome{}, leaderTimeoutError(err)
 		}
 
 		switch cl.node.Wait(submitRetryInterval, cl.node.LeadersChanged.Changed(), ctx.Done(), cl.node.Stopping) {
 		case 1: // ctx ended
-			return metadata.Result{}, notAcceptedError(outcome.Full)
+			return Outcome{}, notAcceptedError(outcome.Full)
 		case 2:
-			return metadata.Result{}, protocol.Errorf(kerr.CoordinatorNotAvailable, "this node is stopping")
+			return Outcome{}, protocol.Errorf(kerr.CoordinatorNotAvailable, "this node is stopping")
 		}
 	}
 }

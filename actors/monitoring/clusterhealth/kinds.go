@@ -214,7 +214,7 @@ var kinds = []kindInfo{
 	{
 		kind: SlowDisk, severity: Warning, label: "slow disk",
 		harmless: true, reported: true, symptomRank: 1,
-		cause:  "a disk is slow or hung, which delays the writes of its node",
+		cause:  "a disk is slow or hung, which delays the writes that need it",
 		remedy: "check the disk with iostat -x 1; move other workloads off it, raise its limits or replace it",
 	},
 	{

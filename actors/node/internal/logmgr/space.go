@@ -146,7 +146,7 @@ func LogStall(log *slog.Logger, st groupcommit.Stall) {
 		log.Warn("slow disk sync completed", attributes...)
 		return
 	}
-	log.Warn("slow disk sync in progress; all acknowledgements from this node are delayed",
+	log.Warn("slow disk sync in progress; writes that need this disk are delayed",
 		append(attributes, "event", "disk.slow")...)
 }
 
