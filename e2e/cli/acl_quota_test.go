@@ -26,6 +26,33 @@ func TestACLQuotaAndUserCommands(t *testing.T) {
 	testUsers(s)
 }
 
+// After a lockout, only the broker that the user names has that user in super.users.
+func TestACLCommandsUseBootstrapServer(t *testing.T) {
+	t.Setenv("TROUPE_PROFILES", filepath.Join(t.TempDir(), "profiles.yaml"))
+	c := inprocess.Start(t, troupetest.Nodes(3),
+		troupetest.Setting("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer"),
+		troupetest.Setting("super.users", "User:ANONYMOUS"))
+	for _, key := range []kmsg.Key{kmsg.CreateACLs, kmsg.DescribeACLs, kmsg.DeleteACLs} {
+		c.ControlKey(key.Int16(), func(kmsg.Request) (kmsg.Response, error, bool) {
+			if got := c.CurrentNode(); got != 2 {
+				t.Errorf("node %d received %s, want node 2", got, key.Name())
+			}
+			return nil, nil, false
+		})
+	}
+
+	s := shell{t: t, cluster: c}
+	for range 3 { // A client that selects any broker can select node 2 by chance.
+		for _, line := range []string{
+			"acl create --allow ops --operation read --topic t", "acl list", "acl delete --allow ops --yes",
+		} {
+			if got := s.runAgainst([]string{c.Address(2)}, strings.NewReader(""), splitArgs(line)...); got.code != 0 {
+				t.Fatalf("%s: got %+v, want success", line, got)
+			}
+		}
+	}
+}
+
 func testACLsAndQuotas(s shell) {
 	s.checkCommands(
 		expect{line: "acl create --allow alice --operation read,describe --topic orders --group billing",

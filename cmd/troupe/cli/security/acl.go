@@ -170,7 +170,7 @@ func findACLRows(ctx context.Context, s *cli.Session, r *ACLSpec) (rows []aclRow
 		return nil, err
 	}
 
-	all, err := acls.Find(ctx, s.Client, filters)
+	all, err := acls.Find(ctx, s.Seed(), filters)
 	for _, a := range all {
 		rows = append(rows, newACLRow(a, nil))
 	}
@@ -213,7 +213,9 @@ func aclCreateCommand(t *cli.Tool) *cobra.Command {
 				return cli.UsageError(err)
 			}
 
-			results, err := acls.Create(ctx, s.Client, all)
+			// ACL commands use the bootstrap server, because after a lockout only that broker has the
+			// caller in super.users.
+			results, err := acls.Create(ctx, s.Seed(), all)
 			if err != nil {
 				return err
 			}
@@ -260,7 +262,7 @@ func aclDeleteCommand(t *cli.Tool) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			results, err := acls.Delete(ctx, s.Client, filters)
+			results, err := acls.Delete(ctx, s.Seed(), filters)
 			if err != nil {
 				return err
 			}
