@@ -60,6 +60,7 @@ func TestLoopbackListenerDoesNotOpenHTTPToRemoteCallers(t *testing.T) {
 		delete(c.Settings, "authorizer.class.name")
 		delete(c.Settings, "super.users")
 		c.Listeners = append(c.Listeners, broker.Listener{Name: "PLAINTEXT", Listen: "127.0.0.1:0"})
+		c.Listeners[0].AdvertisedHost = ""
 		c.HTTPS, c.Console = true, broker.ConsoleOpen
 	})
 	for path, want := range map[string]int{
@@ -121,12 +122,17 @@ func TestReachableSecuredNodeRequiresLocalLogin(t *testing.T) {
 		"Kafka":    func(c *broker.Config) { c.Listeners[0].Listen = ":0" },
 		"HTTP":     func(c *broker.Config) { c.HTTP = ":0" },
 		"registry": func(c *broker.Config) { hooksOf(c).Registry.Listen = ":0" },
+
+		"advertised Kafka":    func(c *broker.Config) { c.Listeners[0].AdvertisedHost = "broker.example" },
+		"advertised control":  func(c *broker.Config) { c.Control.Advertised = "broker.example:9093" },
+		"advertised registry": func(c *broker.Config) { hooksOf(c).Registry.AdvertisedURL = "https://broker.example" },
 	} {
 		t.Run(port, func(t *testing.T) {
 			b, _ := startSecuredBroker(t, func(c *broker.Config) {
 				delete(c.Settings, "authorizer.class.name")
 				delete(c.Settings, "super.users")
 				c.Listeners = append(c.Listeners, broker.Listener{Name: "PLAINTEXT", Listen: "127.0.0.1:0"})
+				c.Listeners[0].AdvertisedHost = ""
 				c.PublicMetrics = true
 				hooksOf(c).Registry = registryhook.New("127.0.0.1:0")
 			}, expose)

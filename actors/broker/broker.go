@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net"
 	"net/http"
+	"net/url"
 	"runtime/pprof"
 	"slices"
 	"strconv"
@@ -225,14 +226,22 @@ func (b *Broker) anonymousHTTPAccess() (local, remote bool) {
 	// Together with a secured listener, an open listener is usually private. Its address does not show
 	// that, because a firewall or a container's port mapping can restrict it. A local address does not
 	// identify a local caller either, because a proxy on this machine need not add a header.
-	return !hasExternalListener && !b.hasExternalNonKafkaPort(), false
+	return !hasExternalListener && !b.hasOtherExternalAddress(), false
 }
 
-// hasExternalNonKafkaPort reports whether other machines can reach an HTTP or peer listener.
-func (b *Broker) hasExternalNonKafkaPort() bool {
-	addresses := []string{b.config.HTTP, b.config.Control.Listen, b.config.Bulk.Listen}
+// hasOtherExternalAddress reports whether an HTTP or peer listener is bound to an external address,
+// or the node advertises one. The latter implies a proxy if the listener is on loopback.
+func (b *Broker) hasOtherExternalAddress() bool {
+	c := &b.config
+	addresses := []string{c.HTTP, c.Control.Listen, c.Control.Advertised, c.Bulk.Listen, c.Bulk.Advertised}
+	for _, l := range b.Addresses().Kafka {
+		addresses = append(addresses, l.Advertised)
+	}
 	if r := b.hooks.Registry; r != nil {
 		addresses = append(addresses, r.Listen)
+		if u, err := url.Parse(r.AdvertisedURL); err == nil && u.Host != "" {
+			addresses = append(addresses, net.JoinHostPort(u.Hostname(), u.Port()))
+		}
 	}
 	return slices.ContainsFunc(addresses, func(a string) bool { return a != "" && !startup.IsLoopback(a) })
 }

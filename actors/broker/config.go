@@ -73,8 +73,8 @@ type Config struct {
 	AdminToken string
 	// AllowAnonymousHTTP accepts anonymous HTTP requests from all machines if any of the Listeners
 	// accepts anonymous clients, like http.allow.anonymous. By default, remote requests need all of
-	// them to do so, and one to be externally reachable. If one requires authentication and any port
-	// is externally reachable, local requests must authenticate too.
+	// them to do so, and one to be externally reachable. If one requires authentication and the node
+	// binds or advertises an external address, local requests must authenticate too.
 	AllowAnonymousHTTP bool
 	// Prometheus is the base URL of the server that the console queries for its dashboards. User
 	// information is sent as basic authentication. If nil, the console has only its built-in charts.

@@ -32,6 +32,7 @@ func TestSecuredNodeGrantsNoChangesForLocalAddress(t *testing.T) {
 	const adminPath = "/admin/maintenance" // lacks its parameters, so an authorized request gets status 400
 	addLocalListener := func(c *broker.Config) {
 		c.Listeners = append(c.Listeners, broker.Listener{Name: "PLAINTEXT", Listen: "127.0.0.1:0"})
+		c.Listeners[0].AdvertisedHost = ""
 	}
 	removeAuthorizer := func(c *broker.Config) {
 		delete(c.Settings, "authorizer.class.name")
@@ -83,6 +84,7 @@ func TestSecuredNodeGrantsNoChangesForLocalAddress(t *testing.T) {
 func TestSecuredConsoleGrantsNoChangesForLocalAddress(t *testing.T) {
 	b, _ := startSecuredBroker(t, func(c *broker.Config) {
 		c.Listeners = append(c.Listeners, broker.Listener{Name: "PLAINTEXT", Listen: "127.0.0.1:0"})
+		c.Listeners[0].AdvertisedHost = ""
 		c.Settings["super.users"] = "User:admin;User:ANONYMOUS"
 	})
 

@@ -121,7 +121,8 @@ var Settings = []Setting{
 		Doc: "Accept anonymous requests from all machines in the admin API and the schema registry if " +
 			"any Kafka listener accepts anonymous clients. They have the permissions of User:ANONYMOUS. If " +
 			"false, remote ones are accepted only if no listener requires authentication and one is externally " +
-			"reachable. Local ones are rejected if a listener requires it and any port is externally reachable.",
+			"reachable. Local ones are rejected if a listener requires it and the node binds or advertises an " +
+			"external address.",
 		validate: oneOf("true", "false"), ignoreCase: true},
 	{Name: "console.enabled", Group: "Network", Default: "auto",
 		Doc: "Access to the web console at http.listen. auto allows local browsers and users " +
