@@ -22,8 +22,8 @@ same peers or a join address. The cluster rebuilds its replicas. If the node wil
 This command does not cancel decommissioning, and it fails while the node is running with that directory.
 
 Partitions whose only replica is on this node lose their data. They, and partitions with two replicas, are unavailable
-until you run "troupe cluster recover". The command lists these partitions, and those whose quorum would depend on a
-node that is down, and prompts for confirmation.`,
+until you run "troupe cluster recover". The command lists these partitions, those whose quorum would depend on a node
+that is down, and the cluster-wide settings that apply only because of this node, and prompts for confirmation.`,
 		RunE: func(c *cobra.Command, args []string) error {
 			q := url.Values{"node": {args[0]}}
 			var plan adminapi.ReplacementPlan
@@ -49,8 +49,8 @@ node that is down, and prompts for confirmation.`,
 					"decommissioned, do not start it again\n", args[0])
 				return nil
 			}
-			fmt.Fprintf(c.OutOrStdout(),
-				"marked the data directory of node %s as lost: start the node with an empty directory\n", args[0])
+			fmt.Fprintf(c.OutOrStdout(), "marked the data directory of node %s as lost: start the node with an "+
+				"empty directory and with peers or join\n", args[0])
 			return nil
 		},
 	}

@@ -2,7 +2,9 @@ package metadata
 
 import (
 	"maps"
+	"math"
 	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -40,25 +42,42 @@ func (i *Image) combineSettings() (combined configdef.Values) {
 		}
 
 		own := i.local.startupValue(s)
-		value := own
-		for _, n := range i.Nodes {
-			switch other, known := s.Stored(n.Settings); {
-			case !known:
-			case s.Scope == configdef.ClusterLongest:
-				value = value.Longer(other)
-			default:
-				value = value.Intersect(other)
-			}
+		value := i.combineSetting(s, own)
+		if value.ComparableText() == own.ComparableText() {
+			continue
 		}
 
-		if value.ComparableText() != own.ComparableText() {
-			if combined == nil {
-				combined = make(configdef.Values)
-			}
-			combined[s.Name] = value
+		if combined == nil {
+			combined = make(configdef.Values)
+		}
+		combined[s.Name] = value
+		for _, synonym := range legacyTimeSettings[s.Name] {
+			combined[synonym.name] = configdef.Broker(synonym.name).IntValue(inUnit(value.Int(), synonym.unit))
 		}
 	}
 	return combined
+}
+
+// combineSetting returns a value of s that deletes only what value and all registered values do.
+func (i *Image) combineSetting(s *configdef.Setting, value configdef.Value) configdef.Value {
+	for _, n := range i.Nodes {
+		switch other, known := s.Stored(n.Settings); {
+		case !known:
+		case s.Scope == configdef.ClusterLongest:
+			value = value.Longer(other)
+		default:
+			value = value.Intersect(other)
+		}
+	}
+	return value
+}
+
+// inUnit converts a limit in milliseconds to a 32-bit setting in a larger unit, rounding up.
+func inUnit(millis int64, unit time.Duration) int64 {
+	if millis <= 0 {
+		return millis // -1 means unlimited in every unit
+	}
+	return min((millis-1)/unit.Milliseconds()+1, math.MaxInt32)
 }
 
 // CombinedSetting returns the value that replaces the local node's startup value while the nodes
@@ -75,7 +94,7 @@ func (i *Image) combineAuthorizers() (combined configdef.Values) {
 	}
 
 	for id, n := range i.Nodes {
-		if id == i.local.Node || n.Settings[configdef.AuthorizerClass] == "" {
+		if id == i.local.Node || !i.sharesAuthorizer(id) {
 			continue
 		}
 		if combined == nil {
@@ -100,16 +119,22 @@ func (i *Image) combineAuthorizers() (combined configdef.Values) {
 	return combined
 }
 
+// sharesAuthorizer reports whether n has an authorizer that other nodes adopt. An unmatched node's
+// authorizer could deny every client of a cluster that has no ACLs.
+func (i *Image) sharesAuthorizer(n NodeID) bool {
+	return i.Nodes[n].Settings[configdef.AuthorizerClass] != "" && !i.IsUnmatched(n)
+}
+
 // PeerAuthorizer returns the authorizer settings with which the local node can enforce the ACLs. It
-// returns nil if the node has its own authorizer, or no other node has one. An option that the node
-// does not set permits only what all nodes with an authorizer permit. The caller must not modify the
+// returns nil if the node has its own authorizer, or no other node shares one. An option that the
+// node does not set permits only what all those nodes permit. The caller must not modify the
 // result.
 func (i *Image) PeerAuthorizer() configdef.Values { return i.peerAuthorizer }
 
-// IsAuthorizerDisabled reports whether all nodes are known to have no authorizer.
+// IsAuthorizerDisabled reports whether all nodes are known to share no authorizer.
 func (i *Image) IsAuthorizerDisabled() bool {
-	for _, n := range i.Nodes {
-		if class, known := n.Settings[configdef.AuthorizerClass]; !known || class != "" {
+	for id, n := range i.Nodes {
+		if _, known := n.Settings[configdef.AuthorizerClass]; !known || i.sharesAuthorizer(id) {
 			return false
 		}
 	}
@@ -148,6 +173,50 @@ func (i *Image) compareSettings() (all []SettingDifference) {
 		all = append(all, d)
 	}
 	return all
+}
+
+// EndingSetting is a value that protects data on all nodes, although only one node has it.
+type EndingSetting struct {
+	Name        string
+	Value, Next string // the values in effect with and without that node
+}
+
+// SettingsEndingWith returns the values that stop applying without the registered node n, sorted by
+// name. It does not rely on other nodes that are draining or lost.
+func (i *Image) SettingsEndingWith(n NodeID) (ending []EndingSetting) {
+	without := *i // Images are shared and immutable.
+	without.Nodes = maps.Clone(i.Nodes)
+	maps.DeleteFunc(without.Nodes, func(id NodeID, node *Node) bool { return id == n || !node.AcceptsReplicas() })
+	remaining := slices.Collect(maps.Keys(without.Nodes))
+
+	for _, d := range i.differences {
+		s := d.Setting
+		own, isKnown := s.Stored(i.Nodes[n].Settings)
+		_, isOverridden := i.NodeConfigs[DefaultNode][s.Name]
+		switch {
+		case !isKnown, isOverridden:
+		case s.Name == configdef.AuthorizerClass:
+			if i.sharesAuthorizer(n) && !slices.ContainsFunc(remaining, without.sharesAuthorizer) {
+				ending = append(ending, EndingSetting{Name: s.Name, Value: own.Text()})
+			}
+		case s.Scope != configdef.ClusterWide:
+			value := without.combineSetting(s, own).ComparableText()
+			if next, ok := without.registeredValue(s); ok && next.ComparableText() != value {
+				ending = append(ending, EndingSetting{Name: s.Name, Value: value, Next: next.ComparableText()})
+			}
+		}
+	}
+	return ending
+}
+
+// registeredValue combines the registered values of s. It returns false if all are unknown.
+func (i *Image) registeredValue(s *configdef.Setting) (configdef.Value, bool) {
+	for _, n := range i.Nodes {
+		if value, known := s.Stored(n.Settings); known {
+			return i.combineSetting(s, value), true
+		}
+	}
+	return configdef.Value{}, false
 }
 
 // IsUnmatched reports whether n is a new node whose cluster-wide settings match those of no member.

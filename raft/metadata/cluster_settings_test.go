@@ -1,6 +1,7 @@
 package metadata
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/troupe-mq/troupe/protocol/configdef"
@@ -173,4 +174,75 @@ func TestUnmatchedNodes(t *testing.T) {
 	replacement.RegisterNode.Node.Settings = localWith(t, 2, map[string]string{"num.partitions": "9"}).ClusterSettings()
 	h.mustApply(replacement)
 	expect("replacement", 2, false)
+}
+
+func TestUnmatchedNodeDoesNotShareAuthorizer(t *testing.T) {
+	secured := map[string]string{configdef.AuthorizerClass: configdef.StandardAuthorizer}
+	h := newFixture(t, 3)
+	for id := range NodeID(3) {
+		h.restartWith(id+1, nil)
+	}
+
+	h.restartWith(4, secured)
+	for source, i := range map[string]*Image{"applied": h.m.Image(), "restored": h.imageOn(1, nil)} {
+		if got := i.PeerAuthorizer(); got != nil || !i.IsAuthorizerDisabled() {
+			t.Errorf("%s image: got authorizer %v, disabled: %t; want none", source, got, i.IsAuthorizerDisabled())
+		}
+	}
+	if got := h.m.Image().SettingsEndingWith(4); got != nil {
+		t.Errorf("got ending values %v for the unmatched node, want none", got)
+	}
+
+	if h.restartWith(2, secured).PeerAuthorizer() == nil {
+		t.Error("got no authorizer, want that of the member")
+	}
+}
+
+func TestSettingsEndingWithNode(t *testing.T) {
+	protective := map[string]string{"log.retention.ms": "-1", configdef.AuthorizerClass: configdef.StandardAuthorizer}
+	authorizer := EndingSetting{Name: configdef.AuthorizerClass, Value: configdef.StandardAuthorizer}
+	retention := EndingSetting{Name: "log.retention.ms", Value: "-1", Next: "604800000"}
+	h := newFixture(t, 3)
+	expect := func(step string, n NodeID, want ...EndingSetting) {
+		t.Helper()
+		if got := h.m.Image().SettingsEndingWith(n); !slices.Equal(got, want) {
+			t.Errorf("%s: got %v for node %d, want %v", step, got, n, want)
+		}
+	}
+
+	h.restartWith(3, protective)
+	expect("the other values are unknown", 3)
+
+	h.restartWith(1, map[string]string{"log.retention.ms": "5", "num.partitions": "9"})
+	h.restartWith(2, nil)
+	expect("one protective node", 3, authorizer, retention)
+	expect("a shorter retention", 1)
+
+	h.restartWith(4, nil)
+	h.restartWith(2, protective)
+	expect("two protective nodes", 3)
+
+	h.mustApply(Command{DrainNode: &DrainNode{Node: 2}})
+	expect("the second one is draining", 3, authorizer, retention)
+
+	dynamic := &AlterConfigs{Node: new(DefaultNode), Set: map[string]*string{"log.retention.ms": new("5")}}
+	h.mustApply(Command{AlterConfigs: dynamic})
+	expect("dynamic default", 3, authorizer)
+}
+
+func TestCombinedSettingIncludesSynonyms(t *testing.T) {
+	h := newFixture(t, 3)
+	for millis, want := range map[string][2]string{
+		"-1":                  {"-1", "-1"},
+		"720000000":           {"12000", "200"},
+		"720000001":           {"12001", "201"},
+		"9223372036854775807": {"2147483647", "2147483647"},
+	} {
+		i := h.restartWith(2, map[string]string{"log.retention.ms": millis})
+		minutes, _ := i.CombinedSetting("log.retention.minutes")
+		hours, _ := i.CombinedSetting("log.retention.hours")
+		if got := [2]string{minutes.Text(), hours.Text()}; got != want {
+			t.Errorf("%s ms: got minutes and hours %q, want %q", millis, got, want)
+		}
+	}
 }

@@ -248,9 +248,9 @@ func (i *Image) WithConfigs(t *Topic, configs map[string]string) *Topic {
 // resolveAllSettings recomputes all effective settings after a change of the broker configs or of
 // the registered settings. Unaffected topics retain their pointer identity.
 func (i *Image) resolveAllSettings() {
-	i.combined = i.combineSettings() // The topic settings below depend on it.
+	i.combined = i.combineSettings()    // The topic settings below depend on it.
+	i.differences = i.compareSettings() // The authorizer depends on it.
 	i.peerAuthorizer = i.combineAuthorizers()
-	i.differences = i.compareSettings()
 	i.broker = i.local.brokerSettings(i)
 	i.defaults = i.local.topicSettings(i, &Topic{})
 

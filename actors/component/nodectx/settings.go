@@ -35,8 +35,8 @@ func (n *Node) TopicSetting(t *metadata.Topic, name string) configdef.Value {
 // AdoptedAuthorizer returns the authorizer settings that the node enforces because it has none of
 // its own, or nil. See metadata.Image.PeerAuthorizer.
 //
-// A node that starts without an authorizer may have lost the setting, so it follows the nodes that
-// have one. That ends once it has seen a cluster without any authorizer. Otherwise, enabling the
+// A node that starts without an authorizer may have lost the setting, so it follows the members
+// that have one. That ends once it has seen no member with an authorizer. Otherwise, enabling the
 // authorizer on the first node, or a mistake on one node, would deny clients on all nodes.
 func (n *Node) AdoptedAuthorizer() configdef.Values {
 	if n.sawNoAuthorizer.Load() {
@@ -45,7 +45,7 @@ func (n *Node) AdoptedAuthorizer() configdef.Values {
 	return n.Image().PeerAuthorizer()
 }
 
-// WatchAuthorizers ends the adoption of authorizers as soon as no node has one. It does not block.
+// WatchAuthorizers ends the adoption of authorizers once no member has one. It does not block.
 // The node must be registered and have current metadata, because an earlier image can predate the
 // authorizer.
 func (n *Node) WatchAuthorizers() {

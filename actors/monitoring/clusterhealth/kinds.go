@@ -114,7 +114,7 @@ var kinds = []kindInfo{
 		kind: SplitCluster, severity: Critical, label: "in another cluster",
 		cause: "configured peers run as separate clusters, so clients may write to either",
 		remedy: "choose the cluster to keep and stop the nodes of the others; start each with its original data " +
-			"directory or, if it has none, move its directory aside and start it with an empty one",
+			"directory or, if it has none, move its directory aside and start it with an empty one and with join",
 	},
 	{
 		kind: HistoryDiverged, severity: Critical, label: "with a diverged history",
@@ -242,7 +242,7 @@ var kinds = []kindInfo{
 		harmless: true,
 		cause:    "nodes were started with different values of cluster-wide settings",
 		remedy: "finish the rolling restart, or correct the configuration of the listed nodes and restart them; " +
-			"decommission a node that will not return",
+			"before you decommission a node that will not return, give the other nodes its values that must still apply",
 	},
 	{
 		kind: PoolNearlyFull, severity: Warning, label: "resource pool nearly full",

@@ -24,6 +24,8 @@ func assessSettings(image *metadata.Image) (problems []Problem) {
 		switch {
 		case isOverridden:
 			reason += "; the dynamic default applies"
+		case d.Setting.Name == configdef.AuthorizerClass:
+			reason += "; a node that starts without it enforces the ACLs while a member has it"
 		case d.Setting.Scope == configdef.ClusterLongest:
 			reason += "; the largest limit applies"
 		case d.Setting.Scope == configdef.ClusterUnanimous:
@@ -32,6 +34,20 @@ func assessSettings(image *metadata.Image) (problems []Problem) {
 		problems = append(problems, Problem{Kind: SettingsDiffer, Node: -1, Reason: reason})
 	}
 	return problems
+}
+
+// SettingsLossImpact describes the values that stop applying when the registered node n is removed,
+// or replaced by a node without them.
+func SettingsLossImpact(image *metadata.Image, n metadata.NodeID) (consequences []string) {
+	for _, s := range image.SettingsEndingWith(n) {
+		effect := s.Next + " applies, which can delete data"
+		if s.Name == configdef.AuthorizerClass {
+			effect = "the ACLs are not enforced"
+		}
+		consequences = append(consequences, fmt.Sprintf("%s: %s applies only because of node %d; without that value, %s",
+			s.Name, cmp.Or(s.Value, "an empty value"), n, effect))
+	}
+	return consequences
 }
 
 // describeValues lists the nodes of each value. It numbers the values that are not public, because

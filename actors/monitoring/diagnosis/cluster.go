@@ -255,7 +255,8 @@ func (c Cluster) diagnoseOutage(n Node) (f Finding) {
 	switch {
 	case n.DiskLost:
 		f = fault(NodeDown, "the disk of node %d was declared lost, and the node has not joined again", n.ID).
-			withRemedy("start node %d with an empty data directory, or add another node and decommission it", n.ID)
+			withRemedy("start node %d with an empty data directory and with peers or join, or add another node "+
+				"and decommission it", n.ID)
 	case n.EmptyDisk:
 		f = fault(NodeDown, "node %d has started without its data", n.ID).
 			withRemedy("restart node %d with the original data; check data.dir and its volume", n.ID).

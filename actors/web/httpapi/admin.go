@@ -258,6 +258,7 @@ func planDecommission(image *metadata.Image, id metadata.NodeID) (adminapi.Decom
 		}
 	}
 
+	plan.Consequences = clusterhealth.SettingsLossImpact(image, id)
 	return plan, nil
 }
 

@@ -13,7 +13,7 @@ import (
 
 // Replacement describes the effects of declaring a node's disk lost.
 type Replacement struct {
-	// Consequences has a warning per affected partition. It is empty if the replacement is safe.
+	// Consequences has a warning per affected partition or setting. It is empty if nothing is at risk.
 	Consequences []string
 	Incarnation  uint64 // the disk that was evaluated
 	// the node is being decommissioned; replacement does not cancel that
@@ -60,6 +60,7 @@ func (ctl *Controller) PlanReplacement(ctx context.Context, id metadata.NodeID) 
 	}
 
 	r.Consequences = append(r.Consequences, clusterhealth.DiskLossImpact(image, id, ctl.Membership.IsLiveMember)...)
+	r.Consequences = append(r.Consequences, clusterhealth.SettingsLossImpact(image, id)...)
 	return r, nil
 }
 
@@ -76,8 +77,8 @@ func (ctl *Controller) Replace(ctx context.Context, req ReplaceRequest) error {
 			"declaring it lost", req.Node)
 	}
 	if len(plan.Consequences) > 0 && !req.AcceptDataLoss {
-		return invalidRequestf("declaring the disk of node %d lost requires --accept-data-loss (affected "+
-			"partitions: %d): %s", req.Node, len(plan.Consequences), plan.Consequences[0])
+		return invalidRequestf("declaring the disk of node %d lost requires --accept-data-loss "+
+			"(consequences: %d): %s", req.Node, len(plan.Consequences), plan.Consequences[0])
 	}
 
 	replace := &metadata.ReplaceNode{Node: req.Node, Incarnation: plan.Incarnation}
