@@ -9,10 +9,12 @@ import (
 	"fmt"
 	"net/http"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/troupe-mq/troupe/actors/security/certs"
@@ -86,6 +88,32 @@ func TestLifecycleUnderLoad(t *testing.T) {
 		t.Errorf("both images have version %s", installed)
 	}
 	r.awaitOutput(inPod(0, "cluster status"), ": healthy")
+	l.verify()
+}
+
+// The new broker starts before the rollout, while it matches no member.
+func TestRetentionChangesTogetherWithReplicas(t *testing.T) {
+	const setRetention = `--set=settings.log\.retention\.hours=`
+	r := newRelease(t, "--set=insecure=true")
+	r.upgrade(setRetention+"48", 3)
+	l := r.startLoad()
+
+	r.upgrade(setRetention+"24,replicas=4", 4)
+
+	r.awaitOutput(inPod(0, "config describe topic load --defaults"), "retention.ms", "86400000")
+	admin := kadm.NewClient(r.newClient())
+	r.eventually("the new broker has a replica", func() error {
+		topics, err := admin.ListTopics(t.Context(), "load")
+		for _, p := range topics["load"].Partitions {
+			if slices.Contains(p.Replicas, 3) {
+				return nil
+			}
+		}
+		return errors.Join(err, errors.New("got none"))
+	})
+	if status := r.kubectl(inPod(0, "cluster status")); strings.Contains(status, "differ") {
+		t.Errorf("got a difference after the rollout:\n%s", status)
+	}
 	l.verify()
 }
 
