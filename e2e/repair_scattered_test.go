@@ -146,6 +146,9 @@ func TestRepairWithCompactionTransactionsAndKills(t *testing.T) {
 
 	s.damage(true, "copies", "table")
 
+	// A replica that still needed a compacted entry for its replay would have to be rebuilt.
+	s.c.WaitCaughtUp("table")
+
 	// Compaction starts only now, so it is the first reader of the table.
 	alterTopicConfig(t, s.c, "table", map[string]string{"min.compaction.lag.ms": "0", "max.compaction.lag.ms": "1000"})
 	compacted := regexp.MustCompile("log compaction finished.* topic=table ")
