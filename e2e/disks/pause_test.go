@@ -16,8 +16,8 @@ import (
 	"github.com/troupe-mq/troupe/storage/badger"
 )
 
-// A goroutine that waited for the disk in a page fault would block the garbage collector, and with it
-// the whole process.
+// A goroutine that waited for the disk in a page fault would block the garbage collector, and with
+// it the whole process.
 func TestCommitOnPausedDiskDoesNotStopProcess(t *testing.T) {
 	for _, fs := range filesystems {
 		t.Run(fs, func(t *testing.T) {

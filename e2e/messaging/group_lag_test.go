@@ -242,6 +242,9 @@ func (f lagFixture) checkKafkaTool(ctx context.Context) error {
 
 func (f lagFixture) checkExplain(ctx context.Context) error {
 	out, err := f.run(ctx, "explain lag --watch 0s "+f.name)
+	if f.name == "beyond-end" {
+		return errors.Join(err, matchText(out, `has a committed offset beyond the log end`))
+	}
 	if f.offsets == 0 {
 		return errors.Join(err, matchText(out, `has no lag in its 1 partition`))
 	}

@@ -26,7 +26,7 @@ type Setting struct {
 	Support Support
 	// Copy determines whether restores and mirrors apply the setting.
 	Copy CopyPolicy
-	// Scope determines whether nodes may differ in a broker setting, or in the default of a topic setting.
+	// Scope determines whether nodes may differ in a broker setting or a topic setting's default.
 	Scope Scope
 
 	// visibility optionally replaces the default for the type. See Setting.Visibility.

@@ -150,8 +150,8 @@ type SettingDifference struct {
 	Nodes map[string][]NodeID
 }
 
-// SettingDifferences returns the differences between the registered nodes, sorted by name. The caller
-// must not modify the result.
+// SettingDifferences returns the differences between the registered nodes, sorted by name. The
+// caller must not modify the result.
 func (i *Image) SettingDifferences() []SettingDifference { return i.differences }
 
 func (i *Image) compareSettings() (all []SettingDifference) {

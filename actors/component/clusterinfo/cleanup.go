@@ -7,7 +7,7 @@ import "github.com/twmb/franz-go/pkg/kmsg"
 //
 //   - IncrementalAlterConfigs request resource: empty, or the State of a CleanupPlan. The change is
 //     rejected if the topic has another state.
-//   - IncrementalAlterConfigs response resource: a CleanupPlan in JSON, after a successful validation.
+//   - IncrementalAlterConfigs response resource: a CleanupPlan in JSON, if the change is valid.
 //   - ListOffsets request partition: a CleanupPolicy in JSON.
 //   - ListOffsets response partition: a Cleanup in JSON.
 const CleanupTag = 29320

@@ -78,8 +78,8 @@ func setCleanupTag(tags *kmsg.Tags, value any) error {
 	return err
 }
 
-// addCleanup adds the effect of an encoded clusterinfo.CleanupPolicy on a partition to out. It blocks
-// on the replica, the store and the object store.
+// addCleanup adds the effect of an encoded clusterinfo.CleanupPolicy on a partition to out. It
+// blocks on the replica, the store and the object store.
 func (c *Call) addCleanup(l localPartition, encoded []byte, out *kmsg.Tags) error {
 	if !c.isAllowed(authz.AlterConfigs, authz.Topic, l.topic.Name) {
 		return errTopicDenied

@@ -32,8 +32,8 @@ func validateSettings(ctx context.Context, client *userClient, change *adminclie
 	return &preview{Digest: digestOf(input...)}, nil
 }
 
-// previewSettings describes a change and the records that it deletes. It returns nil if the change is
-// invalid or cannot delete records.
+// previewSettings describes a change and the records that it deletes. It returns nil if the change
+// is invalid or cannot delete records.
 func previewSettings(
 	ctx context.Context, client *userClient, current []setting, change *adminclient.TopicChange,
 ) *preview {

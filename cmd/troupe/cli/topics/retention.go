@@ -14,7 +14,7 @@ import (
 	"github.com/troupe-mq/troupe/protocol/configdef"
 )
 
-// findRetentionRisks returns a warning for each change that can delete existing records, by resource.
+// findRetentionRisks returns a warning for each change that can delete records, by resource.
 func findRetentionRisks(
 	ctx context.Context, s *cli.Session, kind string, names []string, changes []kadm.AlterConfig,
 ) (map[string][]string, error) {
