@@ -498,7 +498,7 @@ func (f *fetchState) readPartition(
 	offset := local.readOffset(cached.request.FetchOffset)
 	p.atEnd = result.bytes < result.maxBytes && offset == f.readableEnd(local.view)
 	p.records = f.readRecords(local.view, cached, offset, out, result)
-	p.deleted = out.ErrorCode == kerr.OffsetOutOfRange.Code && offset >= 0 && offset < out.LogStartOffset
+	p.deleted = isFetchOfDeleted(out, offset)
 	result.addFetchSpan(local.view, local.partition, offset, p.records)
 
 	// Without a record to return, only an empty batch can move a consumer out of a lost log. Kafka
@@ -509,6 +509,11 @@ func (f *fetchState) readPartition(
 		p.records = protocol.RecordChunks{batch.Empty(offset-1, offset, local.view.Epoch)}
 	}
 	return p
+}
+
+// isFetchOfDeleted reports whether a fetch from offset failed because its records were deleted.
+func isFetchOfDeleted(out *kmsg.FetchResponseTopicPartition, offset int64) bool {
+	return out.ErrorCode == kerr.OffsetOutOfRange.Code && offset >= 0 && offset < out.LogStartOffset
 }
 
 // readOffset returns the offset from which a fetch reads. In a recreated partition, a position in the

@@ -17,6 +17,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/kafka/server"
 	"github.com/troupe-mq/troupe/actors/replica"
 	"github.com/troupe-mq/troupe/actors/security/audit"
+	"github.com/troupe-mq/troupe/actors/security/authn"
 	"github.com/troupe-mq/troupe/actors/security/authz"
 	"github.com/troupe-mq/troupe/actors/sharepartition"
 	"github.com/troupe-mq/troupe/protocol"
@@ -66,6 +67,8 @@ func (c *stubCluster) Replica(storage.RaftGroupID) *replica.Ref { return nil }
 func (c *stubCluster) Disk(context.Context) clusterinfo.DiskUsage {
 	return clusterinfo.DiskUsage{Dir: "d"}
 }
+func (c *stubCluster) ListenerSecurity() *authn.Security { return &authn.Security{} }
+
 func (c *stubCluster) LogLevel() string   { return "info" }
 func (c *stubCluster) SetLogLevel(string) { c.logLevelSet = true }
 func (c *stubCluster) Leadership(storage.RaftGroupID) clusterinfo.LeaderAndISR {
