@@ -207,8 +207,8 @@ func (c *settingsCluster) describe(id metadata.NodeID, name string) string {
 	return *response.Resources[0].Configs[0].Value
 }
 
-// clusterSettingValues has a row for each cluster-wide setting. The cluster's value must differ from
-// the default, and the changed value deletes or permits more where that is possible.
+// clusterSettingValues has a row for each cluster-wide setting. The cluster's value must differ
+// from the default, and the changed value deletes or permits more where that is possible.
 func clusterSettingValues(t *testing.T) (cluster, changed map[string]string) {
 	const century = "3153600000000"
 	cluster, changed = map[string]string{}, map[string]string{}

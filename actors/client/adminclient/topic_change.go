@@ -132,8 +132,8 @@ func (c *TopicChange) addCounts(partitions []kmsg.ListOffsetsResponseTopicPartit
 	}
 }
 
-// DescribeCleanup returns sentences about the records that the topic loses after the change. It must
-// follow CountCleanup. format formats a number of offsets.
+// DescribeCleanup returns sentences about the records that the topic loses after the change. It
+// must follow CountCleanup. format formats a number of offsets.
 func (c *TopicChange) DescribeCleanup(format func(int64) string) (lines []string) {
 	if c.Plan.State == "" {
 		return []string{"The deleted records cannot be counted, because the broker does not support previews."}

@@ -13,8 +13,8 @@
 //
 //   - A dead-letter record is complete once it is republished or its source is known to be deleted.
 //     Progress never includes an incomplete record, and does not depend on the record selection.
-//   - A request that commits progress is the only member of that group, so the broker excludes other
-//     requests. If its session expires, its next commit fails.
+//   - A request that commits progress is the only member of that group, so the broker excludes
+//     other requests. If its session expires, its next commit fails.
 //   - A record that cannot be written blocks only the later records of its partition. A request
 //     that starts at that record writes none of them.
 //   - Regardless of header contents, records are read and written only in topics where the group

@@ -29,8 +29,8 @@ func (c *Call) logMetadataChanges() {
 	}
 }
 
-// LogMirrorChanges returns a Cluster that logs and audits the changes of the named mirror like those
-// of a client. Their principal is Mirror:NAME, and their address is the loopback address.
+// LogMirrorChanges returns a Cluster that logs and audits the changes of the named mirror like
+// those of a client. Their principal is Mirror:NAME, and their address is the loopback address.
 func LogMirrorChanges(c Cluster, log *slog.Logger, mirror string) Cluster {
 	host := netip.AddrFrom4([4]byte{127, 0, 0, 1})
 	client := authz.Client{Principal: authz.Principal{Type: "Mirror", Name: mirror}, Host: host}

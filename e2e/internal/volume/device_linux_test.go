@@ -43,7 +43,7 @@ func TestPauseDelaysRequestsUntilItEnds(t *testing.T) {
 			{time.Second, 2001 * time.Millisecond},
 			{5 * time.Second, time.Millisecond},
 		} {
-			time.Sleep(step.sleep) //nolint:forbidigo // advances the synctest clock
+			synctest.Sleep(step.sleep)
 			if got := time.Until(d.schedule(4096, &d.counts.Writes, &d.counts.WrittenBytes)); got != step.want {
 				t.Errorf("a write completes after %s, want %s", got, step.want)
 			}

@@ -19,8 +19,8 @@ const resumeInterval = 5 * time.Second
 var resumeRPC = rpc.Method[[]sharestate.Key, rpc.Empty]{Name: "resume-dead-letters"}
 
 // RunDeadLetterResumption reports pending dead letters to their partition leaders until the node
-// stops. A new leader does not know a partition's share groups. It would otherwise wait for a member
-// to fetch, while retention deletes the source records.
+// stops. A new leader does not know a partition's share groups. It would otherwise wait for a
+// member to fetch, while retention deletes the source records.
 func (m *Manager) RunDeadLetterResumption() {
 	notify := func(_ int64, c *sharestate.Coordinator) {
 		if keys := c.PendingDeadLetters(); len(keys) > 0 {
