@@ -104,9 +104,10 @@ func checkMatchingCapacity(image *metadata.Image, id metadata.NodeID) *protocol.
 }
 
 // CheckDecommission returns an error if the cluster cannot continue without node id: too few nodes
-// would remain for the replicas, or the remaining metadata voters would lack a live majority. Raft
-// could neither complete nor cancel a change to such voters. isLive reports whether a node is running
-// with its data. An unknown node passes, because DrainNode rejects it.
+// would remain for the replicas, a setting that protects data would end, or the remaining metadata
+// voters would lack a live majority. Raft could neither complete nor cancel a change to such voters.
+// isLive reports whether a node is running with its data. An unknown node passes, because DrainNode
+// rejects it.
 func CheckDecommission(image *metadata.Image, isLive func(metadata.NodeID) bool, id metadata.NodeID) error {
 	if image.Nodes[id] == nil {
 		return nil
@@ -116,6 +117,13 @@ func CheckDecommission(image *metadata.Image, isLive func(metadata.NodeID) bool,
 	}
 	if image.Meta == nil || image.Nodes[id].State == metadata.Draining {
 		return nil // A repeated request changes nothing.
+	}
+
+	// Removing an unmatched node only restores the values that applied before it joined.
+	if ending := image.SettingsEndingWith(id); len(ending) > 0 && !image.IsUnmatched(id) {
+		return protocol.Errorf(kerr.InvalidRequest, "cannot decommission node %d: only its value of %s protects the "+
+			"data; first restart a remaining node with that value, or node %[1]d with the value of the other nodes",
+			id, ending[0].Name)
 	}
 
 	// Images are shared and immutable, so change copies.

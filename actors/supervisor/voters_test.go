@@ -154,6 +154,37 @@ func TestDecommissionRequiresLiveMetadataMajority(t *testing.T) {
 	}
 }
 
+func TestDecommissionRetainsProtectiveSettings(t *testing.T) {
+	const retention, authorizer = "log.retention.ms", "authorizer.class.name"
+	for name, tc := range map[string]struct {
+		setting      string
+		values       [4]string // of nodes 1 to 4
+		remove       metadata.NodeID
+		wantRejected bool
+	}{
+		"only node with the longest retention": {retention, [4]string{"-1", "9", "9", "9"}, 1, true},
+		"only node with the authorizer":        {authorizer, [4]string{"standard", "", "", ""}, 1, true},
+		"another node has the value":           {retention, [4]string{"-1", "-1", "9", "9"}, 1, false},
+		"node with a shorter retention":        {retention, [4]string{"1", "9", "9", "9"}, 1, false},
+		"new node that matches no member":      {retention, [4]string{"9", "9", "9", "-1"}, 4, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			h := newTestCluster(t, testNodes(3, 0)...)
+			for at, value := range tc.values {
+				n := testNodes(4, 0)[at]
+				n.Settings = map[string]string{tc.setting: value}
+				h.mustApply(metadata.Command{RegisterNode: &metadata.RegisterNode{Node: n}})
+			}
+
+			err := CheckDecommission(h.image(), func(metadata.NodeID) bool { return true }, tc.remove)
+
+			if rejected := err != nil; rejected != tc.wantRejected {
+				t.Errorf("got error %v, want a rejection: %t", err, tc.wantRejected)
+			}
+		})
+	}
+}
+
 // setRacks registers node i+1 again, in the rack named by the character racks[i].
 func (tc *testCluster) setRacks(racks string) {
 	for i, rack := range racks {

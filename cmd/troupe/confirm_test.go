@@ -53,38 +53,6 @@ func TestClusterCommandsChangeNothingWithoutApproval(t *testing.T) {
 	}
 }
 
-// imageCluster is a fakeCluster with the given metadata.
-type imageCluster struct {
-	fakeCluster
-	image *metadata.Image
-}
-
-func (c *imageCluster) Image() *metadata.Image { return c.image }
-
-func TestDecommissionPlanNamesEndingSettings(t *testing.T) {
-	m := metadata.NewMachine()
-	for at, retention := range []string{"1000", "-1"} {
-		n := metadata.Node{
-			ID: metadata.NodeID(at + 1), Incarnation: 1, Settings: map[string]string{"log.retention.ms": retention},
-		}
-		command := metadata.Command{RegisterNode: &metadata.RegisterNode{Node: n}}
-		entry, err := command.Encode()
-		if err == nil {
-			_, err = m.Apply(uint64(at+1), 1, entry)
-		}
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
-
-	out, err := runAdmin(t, &imageCluster{image: m.Image()}, "cluster", "decommission", "2", "--dry-run")
-
-	const want = "log.retention.ms: -1 applies only because of node 2; without that value, 1000 applies"
-	if err != nil || !strings.Contains(out, want) {
-		t.Errorf("got output %q and error %v, want %q", out, err, want)
-	}
-}
-
 func TestPlansNameTheirCluster(t *testing.T) {
 	t.Setenv("TROUPE_PROFILES", filepath.Join(t.TempDir(), "profiles.yaml"))
 	b, _ := startSecureBroker(t, "")

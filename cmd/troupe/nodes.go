@@ -91,9 +91,6 @@ func (a *adminClient) printDecommissionPlan(c *cobra.Command, id string) error {
 
 	fmt.Fprintf(c.OutOrStdout(), "node %s would be permanently removed from cluster %s; replicas to move: %d\n",
 		id, p.ClusterID, p.Replicas)
-	for _, line := range p.Consequences {
-		fmt.Fprintf(c.OutOrStdout(), "  %s\n", line)
-	}
 	return nil
 }
 

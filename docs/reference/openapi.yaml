@@ -985,7 +985,6 @@ components:
       properties:
         cluster_id: {type: string}
         replicas: {type: integer, format: int64}
-        consequences: {type: [array, "null"], items: {type: string}}
     Drain:
       type: object
       properties:

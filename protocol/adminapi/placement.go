@@ -84,8 +84,6 @@ type PinnedPartition struct {
 type DecommissionPlan struct {
 	ClusterID string `json:"cluster_id"`
 	Replicas  int    `json:"replicas"` // partition replicas that must leave the node
-	// Consequences describes the cluster-wide values that stop applying with the removal.
-	Consequences []string `json:"consequences"`
 }
 
 // ReplacementPlan is the response body of GET /admin/replace.

@@ -258,7 +258,6 @@ func planDecommission(image *metadata.Image, id metadata.NodeID) (adminapi.Decom
 		}
 	}
 
-	plan.Consequences = clusterhealth.SettingsLossImpact(image, id)
 	return plan, nil
 }
 
