@@ -84,7 +84,8 @@ func (b *Broker) checkListeners() error {
 		AllowAnonymousPeers: c.AllowAnonymousPeers,
 	}
 	for _, l := range c.Listeners {
-		all.Clients = append(all.Clients, startup.Listener{Name: l.Name, Listen: l.Listen})
+		all.Clients = append(all.Clients,
+			startup.Listener{Name: l.Name, Listen: l.Listen, AdvertisedHost: l.AdvertisedHost})
 	}
 
 	const allowInsecure = "  - Allow unauthenticated access: set Config.Insecure."

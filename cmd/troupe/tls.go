@@ -7,7 +7,9 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -88,8 +90,10 @@ func tlsNodeCommand(getDir func() caDir) *cobra.Command {
 	var days int
 	c := &cobra.Command{
 		Use:   "node N",
-		Short: "Issue a node certificate",
-		Args:  cobra.ExactArgs(1),
+		Short: "Issue or renew a node certificate",
+		Long: "Issue or renew a node certificate. A renewal retains the hosts of node-N.crt in the CA directory,\n" +
+			"and adds those of --host. To remove a host, delete that file first and list the remaining hosts.",
+		Args: cobra.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
 			id, err := strconv.ParseInt(args[0], 10, 32)
 			if err != nil || id < 0 {
@@ -102,10 +106,21 @@ func tlsNodeCommand(getDir func() caDir) *cobra.Command {
 				return err
 			}
 
-			m := certs.Member{Cluster: a.Certificate.Subject.CommonName, Node: metadata.NodeID(id)}
+			// A renewal without one of the hosts would lock out the clients that use it.
 			name := "node-" + args[0]
+			retained, err := certs.ReadHosts(d.path(name + ".crt"))
+			if err != nil && !errors.Is(err, fs.ErrNotExist) {
+				return fmt.Errorf("read the hosts of %s: %w; delete it to start over", d.path(name+".crt"), err)
+			}
+			if len(retained) > 0 && !c.Flags().Changed("host") {
+				hosts = nil // The default is for a first certificate.
+			}
+			hosts = slices.Compact(slices.Sorted(slices.Values(append(retained, hosts...))))
+
+			m := certs.Member{Cluster: a.Certificate.Subject.CommonName, Node: metadata.NodeID(id)}
 			request := certs.Request{Name: name, Hosts: hosts, URI: m.URI().String(), Validity: daysToDuration(days)}
-			help := fmt.Sprintf(nodeSettingsHelp, d.path(name+".crt"), d.path(name+".key"), d.path(caCertFile))
+			help := fmt.Sprintf(nodeSettingsHelp, d.path(name+".crt"), d.path(name+".key"), d.path(caCertFile),
+				strings.Join(hosts, ", "))
 			return d.issueCertificate(c, a, name, request, help)
 		},
 	}
@@ -118,7 +133,8 @@ func tlsNodeCommand(getDir func() caDir) *cobra.Command {
 
 // nodeSettingsHelp shows the settings that refer to the new files. It omits listeners and client
 // authentication, because the operator chooses them and the node may already be configured.
-const nodeSettingsHelp = `Copy them and the CA certificate to the node.
+const nodeSettingsHelp = `The certificate is valid for these hosts: %[4]s
+Copy both files and the CA certificate to the node.
 A renewal needs no new settings or restart. A new node needs these settings, with its own paths:
 
 ssl.keystore.location: %[1]s,%[2]s

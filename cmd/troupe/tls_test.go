@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -159,6 +160,60 @@ func TestTLSNodeSuggestsOnlyCertificateSettings(t *testing.T) {
 	for _, setting := range []string{"listeners:", "ssl.client.auth:"} {
 		if strings.Contains(out, setting) {
 			t.Errorf("output suggests %q:\n%s", setting, out)
+		}
+	}
+}
+
+func TestTLSNodeRetainsHosts(t *testing.T) {
+	dir := t.TempDir()
+	file := filepath.Join(dir, "node-1.crt")
+	mustTLS(t, dir, "init")
+	issue := func(step, flags string, want ...string) {
+		t.Helper()
+		out := mustTLS(t, dir, strings.Fields("node 1 "+flags)...)
+
+		got, err := certs.ReadHosts(file)
+		slices.Sort(got)
+		if err != nil || !slices.Equal(got, want) {
+			t.Errorf("%s: got hosts %v and error %v, want %v", step, got, err, want)
+		}
+		if list := "hosts: " + strings.Join(want, ", ") + "\n"; !strings.Contains(out, list) {
+			t.Errorf("%s: got output %q, want %q in it", step, out, list)
+		}
+	}
+
+	issue("first certificate", "--host public.example --host ::1", "::1", "public.example")
+	issue("renewal", "", "::1", "public.example")
+	issue("added host", "--host ::1 --host private.example", "::1", "private.example", "public.example")
+
+	if err := os.WriteFile(file, []byte("damaged"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := runTLS(t, dir, "node", "1"); err == nil {
+		t.Error("a certificate with unknown hosts was replaced")
+	}
+
+	if err := os.Remove(file); err != nil {
+		t.Fatal(err)
+	}
+	issue("deleted certificate", "", "127.0.0.1", "localhost")
+}
+
+func TestCheckConfigWarnsAboutCertificateWithoutAdvertisedHost(t *testing.T) {
+	dir := t.TempDir()
+	mustTLS(t, dir, "init")
+	mustTLS(t, dir, "node", "1", "--host", "*.kafka.example", "--host", "::1")
+
+	for host, wantWarning := range map[string]bool{
+		"a.kafka.example": false, "[::1]": false, "kafka.example": true, "127.0.0.1": true,
+	} {
+		out, err := runCheckConfig(t, "--data.dir="+t.TempDir(),
+			"--listeners=PLAINTEXT://127.0.0.1:9092,SSL://127.0.0.1:9192",
+			"--advertised.listeners=PLAINTEXT://other.example:9092,SSL://"+host+":443",
+			"--set=ssl.keystore.location="+filepath.Join(dir, "node-1.crt")+","+filepath.Join(dir, "node-1.key"))
+
+		if got := strings.Contains(out, "lacks the advertised host"); err != nil || got != wantWarning {
+			t.Errorf("%s: got error %v and warning=%t, want warning=%t:\n%s", host, err, got, wantWarning, out)
 		}
 	}
 }

@@ -399,6 +399,22 @@ tests:
               summary: 'Cluster status reports dead-letters-failing.'
               runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#dead-letters-failing
       - {alertname: TroupeProblemWarning, eval_time: 10m, exp_alerts: []}
+  # A certificate without the advertised host raises a warning for its node until it is replaced.
+  - interval: 1m
+    input_series:
+      - series: >-
+          troupe_cluster_problems{cluster_id="bad", instance="1", kind="certificate-lacks-host", node="2",
+          severity="warning", quorum="true"}
+        values: 1x7 0x5
+    alert_rule_test:
+      - alertname: TroupeProblemWarning
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: {cluster_id: bad, severity: warning, kind: certificate-lacks-host, node: "2"}
+            exp_annotations:
+              summary: 'Cluster status reports certificate-lacks-host on node 2.'
+              runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#certificate-lacks-host
+      - {alertname: TroupeProblemWarning, eval_time: 10m, exp_alerts: []}
   # Failed scrapes do not delay an alert, and the last sample of a stopped node does not fire one.
   - interval: 30s
     input_series:

@@ -13,7 +13,10 @@ import (
 )
 
 // Listener is the name and listen address (host:port) of a client listener.
-type Listener struct{ Name, Listen string }
+type Listener struct {
+	Name, Listen   string
+	AdvertisedHost string // optional; if set, Check warns about a certificate that lacks it
+}
 
 // Listeners describes the client and peer listeners of a node.
 type Listeners struct {
@@ -59,6 +62,12 @@ func (l Listeners) Check(o authn.Options, remedies Remedies) (result Result, err
 	security, err := authn.New(o)
 	if err != nil {
 		return Result{}, err
+	}
+
+	for _, c := range l.Clients {
+		if err := security.CheckCertificateHost(c.Name, c.AdvertisedHost); err != nil && c.AdvertisedHost != "" {
+			result.Warnings = append(result.Warnings, err.Error()+", so clients that verify it cannot connect")
+		}
 	}
 
 	result.Anonymous = slices.DeleteFunc(slices.Clone(l.Clients), func(c Listener) bool {

@@ -21,6 +21,7 @@ const (
 	NodeFenced        Kind = "node-fenced"
 	RejectingClients  Kind = "rejecting-clients"
 	StartupFileFailed Kind = "startup-file-rejected"
+	CertificateHost   Kind = "certificate-lacks-host"
 	SettingsDiffer    Kind = "settings-differ"
 	DiskLow           Kind = "disk-low"
 	ReadFailing       Kind = "disk-read-failing"
@@ -236,6 +237,12 @@ var kinds = []kindInfo{
 		cause: "a node serves clients, but cannot apply its startup file",
 		remedy: "correct the file, which the node rereads within 15 seconds, or restart with the reported " +
 			"--apply-allow; if the cluster differs from a correct file, run troupe apply -f FILE",
+	},
+	{
+		kind: CertificateHost, severity: Warning, label: "with a certificate for other hosts",
+		harmless: true, reported: true,
+		cause:  "a certificate lacks the advertised host of its listener, so clients that verify it cannot connect",
+		remedy: "add the host, as with troupe tls node N --host HOST, and install the new files on the node",
 	},
 	{
 		kind: SettingsDiffer, severity: Warning, label: "settings differ",

@@ -158,6 +158,18 @@ func (s *Security) CheckListeners() error {
 	return s.checkKeys()
 }
 
+// CheckCertificateHost returns an error if the listener's current certificate is not valid for its
+// advertised host. That does not prevent loading it, because the previous certificate may be
+// expiring or compromised, and because clients need not verify host names.
+func (s *Security) CheckCertificateHost(listener, host string) error {
+	for _, stores := range s.sources {
+		if stores.listener == listener && stores.Get().Leaf().VerifyHostname(host) != nil {
+			return fmt.Errorf("%s lacks the advertised host %s in its subject alternative names", stores.Name(), host)
+		}
+	}
+	return nil
+}
+
 // ReloadStores applies changed store files and dynamic settings without waiting for Watch.
 func (s *Security) ReloadStores() {
 	for _, stores := range s.sources {

@@ -116,6 +116,27 @@ func (a *Authority) Issue(r Request) (certificate, key []byte, err error) {
 	return certificatePEM(c), keyPEM(privateKey), nil
 }
 
+// ReadHosts returns the DNS and IP subject alternative names of the first certificate in a PEM file.
+func ReadHosts(path string) ([]string, error) {
+	text, err := ReadFile(path)
+	if err != nil {
+		return nil, err
+	}
+	contents, err := parsePEM(text, "")
+	if err != nil {
+		return nil, err
+	}
+	if len(contents.chain) == 0 {
+		return nil, errors.New("the file contains no certificate")
+	}
+
+	hosts := contents.chain[0].DNSNames
+	for _, ip := range contents.chain[0].IPAddresses {
+		hosts = append(hosts, ip.String())
+	}
+	return hosts, nil
+}
+
 // clockSkew backdates new certificates so that peers with slow clocks accept them.
 const clockSkew = 10 * time.Minute
 

@@ -86,3 +86,19 @@ func (o *Observer) admissionConditions() []clusterhealth.Condition {
 	}
 	return nil
 }
+
+// certificateConditions returns a condition for each listener whose certificate lacks the host that
+// clients receive in the cluster metadata.
+func (o *Observer) certificateConditions() (all []clusterhealth.Condition) {
+	self := o.nodeCtx.Image().Nodes[o.nodeCtx.ID]
+	if self == nil {
+		return nil
+	}
+
+	for _, l := range self.Listeners {
+		if err := o.Listeners.CheckCertificateHost(l.Name, l.Host); err != nil {
+			all = append(all, clusterhealth.Condition{Kind: clusterhealth.CertificateHost, Detail: err.Error()})
+		}
+	}
+	return all
+}

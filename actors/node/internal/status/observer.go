@@ -96,8 +96,11 @@ type Handlers interface {
 	PollFailingPartitions(explained map[storage.RaftGroupID]bool) []clusterhealth.Condition
 }
 
-// Listeners reports whether a Kafka listener rejects all connections.
-type Listeners interface{ CheckListeners() error }
+// Listeners reports the faults of the Kafka listeners; see authn.Security.
+type Listeners interface {
+	CheckListeners() error
+	CheckCertificateHost(listener, host string) error
+}
 
 // StartupFile provides the state of a configuration file that the process applies through the
 // node's listeners. Its methods must be safe for concurrent use and must not block.

@@ -252,6 +252,7 @@ func (o *Observer) nodeConditions() (all []clusterhealth.Condition) {
 		})
 	}
 	all = append(all, o.admissionConditions()...)
+	all = append(all, o.certificateConditions()...)
 
 	local := o.nodeCtx.Health().Local()
 

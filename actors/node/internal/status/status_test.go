@@ -16,6 +16,8 @@ type stubListeners struct{ err error }
 
 func (l stubListeners) CheckListeners() error { return l.err }
 
+func (stubListeners) CheckCertificateHost(string, string) error { return nil }
+
 func newJoinedObserver() *Observer {
 	o := newTestObserver(actors.Goroutines{}, funcTransport{}, stubDeps{})
 	joined := make(chan struct{})

@@ -39,7 +39,8 @@ func (c *Config) AllListeners() startup.Listeners {
 		SecuredController: c.SecuredController, AllowAnonymousPeers: c.AllowAnonymousPeers,
 	}
 	for _, l := range c.Listeners {
-		all.Clients = append(all.Clients, startup.Listener{Name: l.Name, Listen: l.Listen})
+		all.Clients = append(all.Clients,
+			startup.Listener{Name: l.Name, Listen: l.Listen, AdvertisedHost: l.AdvertisedHost})
 	}
 	return all
 }
