@@ -155,7 +155,7 @@ func (s *segmentWriter) append(number uint64, body []byte) error {
 	clear(b[n:])
 	binary.LittleEndian.PutUint32(b[20:], recordChecksum(b[:n]))
 
-	if _, err := s.files[s.current].WriteAt(b, s.offset); err != nil {
+	if err := writeDirect(s.files[s.current], b, s.offset); err != nil {
 		return fmt.Errorf("storage/wal: write: %w", err)
 	}
 	if files.FlushDriveCache != nil {
@@ -209,7 +209,7 @@ func (s *segmentWriter) erase() error {
 	for _, f := range s.files {
 		var err error
 		for at := blockBytes; at < segmentBytes && err == nil; at += len(zeros) {
-			_, err = f.WriteAt(zeros[:min(len(zeros), segmentBytes-at)], int64(at))
+			err = writeDirect(f, zeros[:min(len(zeros), segmentBytes-at)], int64(at))
 		}
 		err = errors.Join(err, f.Sync())
 		if err != nil {
