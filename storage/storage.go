@@ -263,4 +263,10 @@ type Usage struct {
 	// ErasureOverdue is the time by which deleted entries may have outlived the erasure deadline,
 	// or 0.
 	ErasureOverdue time.Duration
+	// UnsupportedFileSystem names the store's file system, if it is none of SupportedFileSystems.
+	UnsupportedFileSystem string
 }
+
+// SupportedFileSystems names the file systems that are supported for production. Others may not
+// free the space that the store counts as freed, or may not make a synced write durable.
+const SupportedFileSystems = "ext4 and XFS"

@@ -20,6 +20,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/monitoring/diagnosis"
 	"github.com/troupe-mq/troupe/cmd/troupe/cli/explain"
 	"github.com/troupe-mq/troupe/protocol/adminapi"
+	"github.com/troupe-mq/troupe/storage"
 )
 
 // fetchClusterStatus is the explain.StatusSource of this binary.
@@ -89,6 +90,7 @@ func printStatus(out io.Writer, c adminapi.ClusterStatus) {
 			"under %s (see `troupe backup cleanup --help`)\n", c.OwnerID, id)
 	}
 
+	printUnsupportedFileSystems(out, c.Nodes)
 	printRecoveringNodes(out, c.RecoveringNodes)
 	explain.PrintCauses(out, explain.CausesOf(c.Findings))
 	if len(c.Problems) == 0 {
@@ -119,6 +121,20 @@ func printStatusJSON(out io.Writer, response json.RawMessage, unreachable []unre
 	encoder := json.NewEncoder(out)
 	encoder.SetIndent("", "  ")
 	return encoder.Encode(document)
+}
+
+// printUnsupportedFileSystems prints one line for all nodes that use such a file system, if any.
+func printUnsupportedFileSystems(out io.Writer, nodes []adminapi.NodeHealth) {
+	var found []string
+	for _, n := range nodes {
+		if n.UnsupportedFileSystem != "" {
+			found = append(found, fmt.Sprintf("%s on node %d", n.UnsupportedFileSystem, n.ID))
+		}
+	}
+	if len(found) > 0 {
+		fmt.Fprintf(out, "file system: %s; only %s are supported for production\n",
+			strings.Join(found, ", "), storage.SupportedFileSystems)
+	}
 }
 
 // printRecoveringNodes prints the progress of the catch-ups and rebuilds, if any.

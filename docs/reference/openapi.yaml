@@ -1181,6 +1181,7 @@ components:
         disk_used_bytes: {type: integer, format: int64}
         disk_free_bytes: {type: integer, format: int64}
         listeners: {type: [array, "null"], items: {$ref: "#/components/schemas/Listener"}}
+        unsupported_file_system: {type: string}
     NodeLoad:
       type: object
       properties:

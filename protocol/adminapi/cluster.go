@@ -37,6 +37,8 @@ type NodeHealth struct {
 	DiskFreeBytes    int64  `json:"disk_free_bytes"`
 	// Listeners is empty if the node is down or unresponsive.
 	Listeners []Listener `json:"listeners,omitempty"`
+	// UnsupportedFileSystem names the data directory's file system, unless it is ext4 or XFS.
+	UnsupportedFileSystem string `json:"unsupported_file_system,omitempty"`
 }
 
 // Versions is the response body of GET /version. A later build reads it to decide whether it can

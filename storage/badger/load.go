@@ -162,7 +162,7 @@ func (l *loader) loadRecord(item *badger.Item) {
 		return // Badger resurrected a record that was deleted when the tombstone was written
 	}
 
-	value, err := valueOf(item)
+	value, err := files.ReadValue(item)
 	if err != nil {
 		l.markSuspect(r, fmt.Errorf("%w: replica record: %w", storage.ErrCorrupt, err))
 		return

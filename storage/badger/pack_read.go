@@ -290,8 +290,8 @@ func (r *logReader) readAt(p packRef, b []byte, offset int) error {
 		return packReadError(err)
 	}
 
-	// The read may have failed for lack of a file descriptor. Badger already has the file mapped,
-	// so it can read the value without one.
+	// The read may have failed for lack of a file descriptor. Badger already has the file open,
+	// so getValue does not need one.
 	value, err := getValue(r.txn, p.key())
 	if err == nil && copy(b, value[min(offset, len(value)):]) < len(b) {
 		return packReadError(errPackLength)

@@ -124,8 +124,8 @@ func TestDirectReadFallsBackToBadger(t *testing.T) {
 	}
 }
 
-// Reading a mapped file after truncation raises SIGBUS, as an unreadable sector does. The store
-// must report corruption instead of crashing.
+// A read through Badger's mapping would raise SIGBUS after the truncation, as for an unreadable
+// sector. The store must report corruption instead of crashing.
 func TestUnreadableSectorIsCorruption(t *testing.T) {
 	s := mustOpen(t, t.TempDir())
 	defer mustClose(t, s)

@@ -147,7 +147,9 @@ func TestDeadFileIsDeletedWithoutReading(t *testing.T) {
 	if _, err := os.Stat(path); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("Stat of the dead file = %v, want ErrNotExist", err)
 	}
-	compat.WithMapping(s.db, 1, func([]byte) { t.Error("the dead file is still mapped") })
+	if kib := mappingKiB(t, path+" (deleted)", "Size"); kib > 0 {
+		t.Errorf("%d KiB of the dead file are still mapped", kib)
+	}
 }
 
 func TestUnreferencedValuesRemainWhileIndexIsIncomplete(t *testing.T) {

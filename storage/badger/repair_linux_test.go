@@ -252,15 +252,24 @@ func TestRepairOfDamagedFile(t *testing.T) {
 	}
 }
 
-// A read of a mapped file beyond its end fails like a read of a bad sector.
-func TestRepairOfUnreadableSector(t *testing.T) {
+func TestUnreadableSectorIsReadIOError(t *testing.T) {
+	f := newRepairFixture(t, false)
+	path, _ := f.locate(f.packs[1])
+	f.must(os.Rename(path, path+".intact"))
+	defer func() { f.must(os.Rename(path+".intact", path)) }()
+
+	// The process has no memory at low addresses, so reads of them fail with EIO.
+	f.must(os.Symlink("/proc/self/mem", path))
+	if err := f.checkReadDamage(21, 21, 30); !storage.IsReadIOError(err) {
+		t.Errorf("got %v, want EIO", err)
+	}
+}
+
+func TestRepairOfPartlyUnreadablePack(t *testing.T) {
 	f := newRepairFixture(t, false)
 	path, offset := f.locate(f.packs[1])
 	f.must(os.Truncate(path, offset+int64(f.packs[1].bytes)-12_000)) // within entry 29
-
-	if err := f.checkReadDamage(11, 21, 30); !storage.IsReadIOError(err) {
-		t.Errorf("got %v, want EIO", err)
-	}
+	_ = f.checkReadDamage(11, 21, 30)
 
 	f.repair(30, 30, 1)
 	_ = f.checkReadDamage(11, 29, 29)

@@ -142,6 +142,7 @@ func (s *Store) appendExtents(sources []extent.Source, class iosched.Class) (loc
 func (s *Store) Usage() (u storage.Usage) {
 	u.Disk = files.SizeOf(s.options.Dir, "*") - files.SizeOf(s.options.Dir, ballastName)
 	u.Free = s.DiskSpace().Free
+	u.UnsupportedFileSystem = files.UnsupportedFileSystem(s.options.Dir)
 
 	extents := s.extents.dir.Usage()
 	u.Disk += extents.Live + extents.Dead + extents.Spare

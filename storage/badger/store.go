@@ -35,7 +35,7 @@ import (
 // a loss. Before Badger opens, checkFiles finds the corruption that would make it panic or discard
 // data. While it runs, failStopLogger stops the node after a write failure that Badger only logs,
 // and package manifest verifies each compaction before its inputs are deleted. Values have their
-// own checksums, because Badger returns an empty value after a failed read. Finally, floorFile
+// own checksums, because their reads bypass Badger (see files.ReadValue). Finally, floorFile
 // reveals acknowledged transactions that are missing after a restart.
 type Store struct {
 	options Options
@@ -284,8 +284,13 @@ func (o *Options) load(floor *floorFile, recorded floorState) (*Store, error) {
 		return nil, errors.Join(err, s.closeDB())
 	}
 
+	// Badger has read the header of every file, and all of the newest file.
+	for number := range files.ValueLogs(o.Dir) {
+		compat.UnmapSealedValueLog(db, number)
+	}
+
 	log.db.Store(db)
-	s.advisor = files.NewAdvisor(o.Dir, o.Advise != AdviseOff)
+	s.advisor = files.NewAdvisor(db, o.Advise != AdviseOff)
 	s.reclaim.pacer.LowSpace = s.spaceLow.Load
 	extents.IO = s.io
 	extents.Pacer = &s.reclaim.pacer
@@ -302,7 +307,6 @@ func (o *Options) load(floor *floorFile, recorded floorState) (*Store, error) {
 	for _, repair := range s.repairs {
 		o.Logger.Warn("repaired corrupt store metadata", "dir", o.Dir, "repair", repair)
 	}
-	files.ReleaseSealedMappings(db) // Badger has scanned the newest file
 	db.SetDiscardTs(s.version)
 
 	s.finishLoading()
@@ -415,6 +419,7 @@ func (s *Store) commitAtVersion(next uint64, f func(*badger.Txn) error, publish 
 
 	s.awaitCommitSpace()
 	s.sealFullValueLog()
+	writtenFile := compat.ActiveValueLogNumber(s.db)
 	// A transaction is atomic, so it is not split even if it exceeds iosched.MaxBytes.
 	err := s.io.Do(s.txnClass, int(s.space.txnValueBytes), func() error {
 		files.PrefaultCommit(txn, s.space.txnValueLogBytes)
@@ -450,14 +455,13 @@ func (s *Store) commitAtVersion(next uint64, f func(*badger.Txn) error, publish 
 		s.db.SetDiscardTs(next)
 	}
 	s.reclaim.space.Release(s.reclaim.superseded)
-	if s.advisor.Refresh() {
-		files.ReleaseSealedMappings(s.db)
-	}
+	s.advisor.Refresh()
+	compat.UnmapSealedValueLog(s.db, writtenFile)
 	return nil
 }
 
-// getValue returns a copy of the key's value, or storage.ErrNotFound. Badger returns an empty value
-// if a read fails, which getValue reports as corruption.
+// getValue returns a copy of the key's value, or storage.ErrNotFound. It reports a failed read or
+// an empty value as corruption.
 func getValue(txn *badger.Txn, key []byte) ([]byte, error) {
 	item, err := txn.Get(key)
 	if errors.Is(err, badger.ErrKeyNotFound) {
@@ -467,12 +471,14 @@ func getValue(txn *badger.Txn, key []byte) ([]byte, error) {
 		return nil, fmt.Errorf("%w: %v", storage.ErrCorrupt, err)
 	}
 
-	value, err := valueOf(item)
-	hasValue := err == nil && len(value) > 0
-	if hasValue || errors.Is(err, storage.ErrCorrupt) {
-		return value, err
+	value, err := files.ReadValue(item)
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", storage.ErrCorrupt, err)
 	}
-	return nil, fmt.Errorf("%w: key exists but its value is missing (%v)", storage.ErrCorrupt, err)
+	if len(value) == 0 {
+		return nil, fmt.Errorf("%w: key exists but its value is missing", storage.ErrCorrupt)
+	}
+	return value, nil
 }
 
 // notFoundAsCorrupt converts ErrNotFound to ErrCorrupt, for keys that must exist.

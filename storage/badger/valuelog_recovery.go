@@ -29,8 +29,7 @@ func unverifiedMarkerPath(dir string, file uint32) string {
 }
 
 // protectNewestValueLog gives the newest value log file an empty successor if Badger would otherwise
-// truncate any nonzero byte, or scan an unreadable sector, which would crash the process (see
-// files.ProbeValue).
+// truncate any nonzero byte, or scan an unreadable sector, which would crash the process.
 func (o *Options) protectNewestValueLog(closedCleanly bool) error {
 	dir := o.Dir
 	logs, err := files.List(dir, "*.vlog")

@@ -110,7 +110,7 @@ func (s *Store) commitUpdates(number uint64, updates replicaUpdates, f func(*bad
 
 	if s.mappedBytes >= maxMappedBytes {
 		s.mappedBytes = 0
-		s.advisor.ReleaseActiveMapping(s.db)
+		s.advisor.ReleaseActiveMapping()
 	}
 
 	// If extents were freed before the commit, a crash could leave index entries that refer to holes.

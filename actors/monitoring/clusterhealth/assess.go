@@ -112,6 +112,8 @@ type Node struct {
 	Leaders          int
 	DiskUsed         int64
 	DiskFree         int64
+
+	UnsupportedFileSystem string // see storage.Usage
 }
 
 // Listener is an advertised Kafka listener.
@@ -308,7 +310,8 @@ func (snap Snapshot) assessNode(n *metadata.Node, c *Cluster) Node {
 		DiskUsed: r.DiskUsed,
 		DiskFree: r.DiskFree,
 
-		Incompatible: snap.isIncompatible(n.ID),
+		Incompatible:          snap.isIncompatible(n.ID),
+		UnsupportedFileSystem: r.UnsupportedFileSystem,
 	}
 
 	isReportMissing := out.Up && !responded

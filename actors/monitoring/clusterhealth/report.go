@@ -38,6 +38,8 @@ type Report struct {
 	Recovering []backlog.Recovery `json:"Recovering,omitempty"`
 	// Incomplete is set if a replica or coordinator did not respond in time.
 	Incomplete bool `json:"Incomplete,omitempty"`
+	// See storage.Usage. It is no Condition, because it is normal for tests and development.
+	UnsupportedFileSystem string `json:"UnsupportedFileSystem,omitempty"`
 }
 
 // AddConditions appends the conditions, each with the severity and harmlessness of its kind.

@@ -52,7 +52,7 @@ func toNodeHealth(n clusterhealth.Node) adminapi.NodeHealth {
 		ID: int32(n.ID), Up: n.Up, State: n.State, Version: n.Version, Rack: n.Rack, KafkaAddress: n.Kafka,
 		MetadataVoter: n.MetadataVoter, Replicas: n.Replicas, PreferredLeaders: n.PreferredLeaders,
 		Leaders: n.Leaders, DiskUsedBytes: n.DiskUsed, DiskFreeBytes: n.DiskFree,
-		Listeners: convertAll(n.Listeners, toListener),
+		Listeners: convertAll(n.Listeners, toListener), UnsupportedFileSystem: n.UnsupportedFileSystem,
 	}
 }
 

@@ -1,69 +1,60 @@
 package files
 
 import (
-	"fmt"
-	"os"
-	"path/filepath"
+	"github.com/dgraph-io/badger/v4"
+	"github.com/dgraph-io/ristretto/v2/z"
+
+	"github.com/troupe-mq/troupe/storage/badger/internal/compat"
 )
 
 // Advisor applies madvise to the files that Badger writes through memory maps. With large folios,
 // writing one byte dirties and syncs a whole folio; random-access advice on a new file keeps folios
-// page-sized. Full files revert to the default advice, so that cold scans get readahead. See ADR 7.
-// An Advisor is owned by the store's writer.
+// page-sized. See ADR 7. An Advisor is owned by the store's writer, which must not use it while a
+// write is in progress.
 type Advisor struct {
-	dir     string
+	db      *badger.DB
 	enabled bool
-	newest  [2]int    // numbers of the newest files of each kind
-	current [2]string // their paths
+
+	memTable, valueLog *z.MmapFile // as of the last Refresh; nil unless enabled
 }
 
-// File types that Badger writes through memory maps.
-const (
-	memTable = iota
-	valueLog
-)
-
-var nameFormats = [2]string{memTable: "%05d.mem", valueLog: "%06d.vlog"}
-
-// NewAdvisor returns an Advisor for dir and advises the active files. It is a no-op unless enabled.
-func NewAdvisor(dir string, enabled bool) *Advisor {
-	a := &Advisor{dir: dir, enabled: enabled && canAdvise}
-	if !a.enabled {
-		return a
-	}
-
-	for kind, pattern := range [2]string{memTable: "*.mem", valueLog: "*.vlog"} {
-		a.current[kind] = Newest(dir, pattern)
-		if a.current[kind] != "" {
-			a.newest[kind] = int(Number(a.current[kind]))
-			setRandomAccess(a.current[kind], true)
-		}
-	}
+// NewAdvisor returns an Advisor for db and advises the active files. It is a no-op unless enabled.
+func NewAdvisor(db *badger.DB, enabled bool) *Advisor {
+	a := &Advisor{db: db, enabled: enabled && canAdvise}
+	a.Refresh()
 	return a
 }
 
-// Refresh advises the files created since the last call and reports whether the value log has
-// rotated. It normally costs two system calls.
-func (a *Advisor) Refresh() (rotated bool) {
-	for kind := 0; a.enabled && kind < len(nameFormats); kind++ {
-		for {
-			next := filepath.Join(a.dir, fmt.Sprintf(nameFormats[kind], a.newest[kind]+1))
-			if _, err := os.Lstat(next); err != nil {
-				break
-			}
-
-			setRandomAccess(a.current[kind], false)
-			a.newest[kind]++
-			a.current[kind] = next
-			setRandomAccess(next, true)
-			rotated = rotated || kind == valueLog
-		}
+// Refresh advises the files that Badger has started since the last call. It must follow every
+// successful commit. Errors are ignored, because no write depends on the advice.
+func (a *Advisor) Refresh() {
+	if !a.enabled {
+		return
 	}
-	return rotated
+
+	const readahead = false
+	memTable, valueLog := compat.ActiveMappings(a.db)
+	if memTable != a.memTable {
+		_ = z.Madvise(memTable.Data, readahead)
+	}
+	if valueLog != a.valueLog {
+		_ = z.Madvise(valueLog.Data, readahead)
+	}
+	a.memTable, a.valueLog = memTable, valueLog
 }
 
-// ActiveFiles returns the paths of the files that Badger writes, as of the last Refresh. They are
-// empty if the Advisor is disabled.
+// ActiveFiles returns the paths of the files that Badger writes. They are empty if the Advisor is
+// disabled.
 func (a *Advisor) ActiveFiles() (memTableLog, valueLogFile string) {
-	return a.current[memTable], a.current[valueLog]
+	if !a.enabled {
+		return "", ""
+	}
+	return a.memTable.Fd.Name(), a.valueLog.Fd.Name()
+}
+
+// ReleaseActiveMapping removes the pages of the active value log file from the process's RSS.
+func (a *Advisor) ReleaseActiveMapping() {
+	if a.enabled {
+		releasePages(a.valueLog.Data)
+	}
 }

@@ -9,15 +9,11 @@ import (
 
 const canAdvise = false
 
-func setRandomAccess(string, bool) {}
-
 // PrefetchRange is a no-op on this platform.
 func PrefetchRange(*os.File, int64, int64) {}
 
 // releasePages is a no-op on this platform.
 func releasePages([]byte) {}
-
-func populatePages([]byte) bool { return false }
 
 func makeWritable(*os.File, []byte) {}
 
@@ -32,6 +28,9 @@ func PunchHole(*os.File, int64, int64) error { return errors.ErrUnsupported }
 
 // IsCached returns false, because the state of the page cache is unknown on this platform.
 func IsCached(*os.File, int64, int64) bool { return false }
+
+// UnsupportedFileSystem returns "" (unknown) on this platform, which is only for development.
+func UnsupportedFileSystem(string) string { return "" }
 
 // Preallocator has no effect on this platform.
 type Preallocator struct{}

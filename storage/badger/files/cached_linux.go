@@ -33,7 +33,7 @@ func residentPages(f *os.File, offset, n int64) (count int64, ok bool) {
 	}
 	defer func() { _ = unix.Munmap(m) }()
 
-	// This also suffices on systems with larger pages.
+	pageBytes := os.Getpagesize()
 	resident := make([]byte, (len(m)+pageBytes-1)/pageBytes)
 	_, _, errno := unix.Syscall(unix.SYS_MINCORE, uintptr(unsafe.Pointer(&m[0])), uintptr(len(m)),
 		uintptr(unsafe.Pointer(&resident[0])))

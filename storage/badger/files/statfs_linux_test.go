@@ -18,3 +18,11 @@ func TestDiskSpaceIgnoresTransferSize(t *testing.T) {
 		}
 	}
 }
+
+func TestUnsupportedFileSystem(t *testing.T) {
+	for dir, want := range map[string]string{"/proc": "type 0x9fa0", "/proc/missing": ""} {
+		if got := UnsupportedFileSystem(dir); got != want {
+			t.Errorf("%s: got %q, want %q", dir, got, want)
+		}
+	}
+}

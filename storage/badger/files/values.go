@@ -6,6 +6,10 @@ import (
 	"math/bits"
 	"os"
 	"path/filepath"
+
+	"github.com/dgraph-io/badger/v4"
+
+	"github.com/troupe-mq/troupe/storage/badger/internal/compat"
 )
 
 // ValueLocation is the position of a value in the value log, excluding Badger's framing.
@@ -51,9 +55,30 @@ func ValueAt(file, offset, length uint32, keyLen int) (v ValueLocation, ok bool)
 
 func uvarintBytes(n int) int { return (bits.Len(uint(n)|1) + 6) / 7 }
 
-// ValueLogReader reads values with pread instead of Badger's memory maps. A cache miss then
-// blocks one thread instead of a scheduler P, the pages do not count toward RSS, and reads can be
-// prefetched. A value that is freed concurrently can read as zeros.
+// ReadValue returns a copy of item's value, which the caller must verify. Use it instead of the
+// methods of item, which read the value log through memory maps: sealed files are unmapped, and an
+// unreadable sector would crash the process. It needs no free file descriptor.
+func ReadValue(item *badger.Item) ([]byte, error) {
+	p, ok := compat.ValuePointerOf(item)
+	if !ok {
+		return item.ValueCopy(nil)
+	}
+
+	v, _ := ValueAt(p.File, p.Offset, p.Length, len(item.Key())+versionBytes) // empty if invalid
+	value := make([]byte, v.Bytes)
+	err := compat.WithValueLog(compat.DatabaseOf(item), p.File, func(f *os.File) error {
+		DisableReadahead(f)
+		_, err := f.ReadAt(value, v.Offset)
+		return err
+	})
+	if err != nil {
+		return nil, fmt.Errorf("read value log file %06d at byte %d: %w", p.File, p.Offset, err)
+	}
+	return value, nil
+}
+
+// ValueLogReader reads parts of values with pread, and can prefetch them. A value that is freed
+// concurrently can read as zeros.
 type ValueLogReader struct {
 	dir    string
 	number uint32
@@ -100,7 +125,7 @@ func (l *ValueLogReader) open(number uint32) (err error) {
 
 // ValueLogPath returns the path of a value log file.
 func ValueLogPath(dir string, number uint32) string {
-	return filepath.Join(dir, fmt.Sprintf(nameFormats[valueLog], number))
+	return filepath.Join(dir, fmt.Sprintf("%06d.vlog", number))
 }
 
 // Close closes the current file, if any.

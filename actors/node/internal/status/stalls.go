@@ -179,7 +179,8 @@ func (o *Observer) buildReport(ctx context.Context) clusterhealth.Report {
 		DiskUsed: usage.Disk,
 		DiskFree: usage.Free,
 
-		TLSListeners: o.TLSListeners,
+		TLSListeners:          o.TLSListeners,
+		UnsupportedFileSystem: usage.UnsupportedFileSystem,
 	}
 
 	stalls := o.stalls.list()

@@ -30,7 +30,8 @@ const (
 	minPlausibleSyncLatency = 5 * time.Microsecond
 )
 
-// CheckDisk measures sync latency and write throughput using a temporary file in dir.
+// CheckDisk measures sync latency and write throughput using a temporary file in dir. It adds a
+// result if the file system is unsupported.
 func CheckDisk(ctx context.Context, dir string) []Result {
 	if err := files.CheckPlatform(); err != nil {
 		return []Result{{Test: "disk", Subject: dir, Result: "not tested", Measured: err.Error()}}
@@ -71,7 +72,15 @@ func CheckDisk(ctx context.Context, dir string) []Result {
 		sync.Measured += "; the storage appears to be in memory or to ignore fsync, so a power failure would " +
 			"lose acknowledged writes"
 	}
-	return []Result{sync, measureWriteThroughput(ctx, f, dir)}
+
+	all := []Result{sync, measureWriteThroughput(ctx, f, dir)}
+	if name := files.UnsupportedFileSystem(dir); name != "" {
+		all = append(all, Result{
+			Test: "file-system", Subject: dir, Result: "unsupported",
+			Measured: fmt.Sprintf("%s; only %s are supported for production", name, storage.SupportedFileSystems),
+		})
+	}
+	return all
 }
 
 // defaultWatermarks are the default free space thresholds below which a node rejects writes.

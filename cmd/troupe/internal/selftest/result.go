@@ -10,11 +10,11 @@ import (
 type Result struct {
 	Test     string `json:"test"`
 	Subject  string `json:"subject"`
-	Result   string `json:"result"` // good, slow, failed or not tested
+	Result   string `json:"result"` // good, slow, unsupported, failed or not tested
 	Measured string `json:"measured"`
 }
 
-// Passed reports whether the test did not fail. Slow and skipped tests count as passed.
+// Passed reports whether the test did not fail. All other results count as passed.
 func (r Result) Passed() bool { return r.Result != "failed" }
 
 func failedResult(test, subject string, err error) Result {

@@ -4,11 +4,14 @@ import (
 	"context"
 	"net/http"
 	"os"
+	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/badger/files"
 )
 
 // The reported clock skew is a lower bound.
@@ -35,7 +38,7 @@ func TestClock(t *testing.T) {
 func TestDisk(t *testing.T) {
 	dir := t.TempDir()
 	all := CheckDisk(&dirProbeContext{Context: t.Context(), dir: dir}, dir)
-	if len(all) != 2 || !all[0].Passed() || !all[1].Passed() {
+	if len(all) < 2 || slices.ContainsFunc(all, func(r Result) bool { return !r.Passed() }) {
 		t.Errorf("%+v", all)
 	}
 	if left, err := os.ReadDir(dir); err != nil || len(left) > 0 {
@@ -43,6 +46,19 @@ func TestDisk(t *testing.T) {
 	}
 	if all := CheckDisk(t.Context(), dir+"/nothing"); len(all) != 1 || all[0].Passed() {
 		t.Errorf("%+v", all)
+	}
+}
+
+func TestDiskNamesUnsupportedFileSystem(t *testing.T) {
+	for _, dir := range []string{t.TempDir(), "/dev/shm"} {
+		name := files.UnsupportedFileSystem(dir)
+		all := CheckDisk(&dirProbeContext{Context: t.Context(), dir: dir}, dir)
+
+		last := all[len(all)-1]
+		isNamed := last.Result == "unsupported" && strings.HasPrefix(last.Measured, name) && last.Passed()
+		if isNamed != (name != "") {
+			t.Errorf("%s has the unsupported file system %q, but the results are %+v", dir, name, all)
+		}
 	}
 }
 

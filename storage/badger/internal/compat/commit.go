@@ -29,7 +29,7 @@ func CommitRanges(txn *badger.Txn, valueLogBytes int64) [2]MappedRange {
 
 	vlog := fields.vlog.value(reflect.ValueOf(db))
 	values := MappedRange{
-		File: *fields.mmapFile.addr(valueLogFile(db, *fields.maxFid.addr(vlog))),
+		File: activeValueLogMapping(db),
 		From: int64(fields.writableLogOffset.addr(vlog).Load()),
 	}
 	values.To = values.From + valueLogBytes

@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"github.com/dgraph-io/badger/v4"
+	"github.com/dgraph-io/ristretto/v2/z"
 )
 
 // UnblockWriters marks db as closed and wakes all goroutines that wait for a flush or a compaction,
@@ -43,8 +44,15 @@ func ExitFlushLoop(db *badger.DB) {
 // ActiveMemtableLog returns the WAL file of the memtable that received the last write. No write may
 // be in progress.
 func ActiveMemtableLog(db *badger.DB) *os.File {
+	memTable, _ := ActiveMappings(db)
+	return memTable.Fd
+}
+
+// ActiveMappings returns the files of ActiveMemtableLog and ActiveValueLog with their mappings. No
+// write may be in progress.
+func ActiveMappings(db *badger.DB) (memTable, valueLog *z.MmapFile) {
 	wal := fields.wal.value(fields.mt.value(reflect.ValueOf(db)))
-	return (*fields.mmapFile.addr(wal)).Fd
+	return *fields.mmapFile.addr(wal), activeValueLogMapping(db)
 }
 
 // SetManifestRewriteThreshold sets the number of table deletions after which Badger may rewrite the

@@ -67,9 +67,15 @@ func activeValueLogEntries(db *badger.DB) *uint32 {
 
 // ActiveValueLog returns the value log file that db writes. It may be called only between writes,
 // or by a logger that is handling [ValuesWritten].
-func ActiveValueLog(db *badger.DB) *os.File {
-	number := *fields.maxFid.addr(fields.vlog.value(reflect.ValueOf(db)))
-	return (*fields.mmapFile.addr(valueLogFile(db, number))).Fd
+func ActiveValueLog(db *badger.DB) *os.File { return activeValueLogMapping(db).Fd }
+
+func activeValueLogMapping(db *badger.DB) *z.MmapFile {
+	return *fields.mmapFile.addr(valueLogFile(db, ActiveValueLogNumber(db)))
+}
+
+// ActiveValueLogNumber returns the number of the file that ActiveValueLog returns.
+func ActiveValueLogNumber(db *badger.DB) uint32 {
+	return *fields.maxFid.addr(fields.vlog.value(reflect.ValueOf(db)))
 }
 
 // RemoveValueLog deletes the sealed value log file at path, and makes db close it. Badger's GC would
@@ -93,7 +99,7 @@ func RemoveValueLog(db *badger.DB, number uint32, path string) error {
 	filesLock.Unlock()
 
 	lock := fields.lock.addr(file)
-	lock.Lock() // waits for the readers of the mapping
+	lock.Lock() // waits for the readers of the file
 	defer lock.Unlock()
 	m := *fields.mmapFile.addr(file)
 	mapping := m.Data
@@ -101,20 +107,52 @@ func RemoveValueLog(db *badger.DB, number uint32, path string) error {
 	return errors.Join(z.Munmap(mapping), m.Fd.Close())
 }
 
-// WithMapping calls f with the memory mapping of a value log file, unless the file does not exist.
-// It holds the file's read lock during the call; f must not retain the mapping.
-func WithMapping(db *badger.DB, number uint32, f func(mapping []byte)) {
-	file := valueLogFile(db, number)
-	if !file.IsValid() || file.IsNil() {
+// UnmapSealedValueLog unmaps a value log file, unless it is active or deleted. Badger would keep it
+// mapped, and before Linux 6.14, only unmapping frees the page tables, which cost 2 MiB per GiB.
+// Afterwards, Badger cannot read the file's values; use WithValueLog. A failure only costs memory,
+// so it is ignored. The call must not run concurrently with a write or DB.Close.
+//
+// Invariant: the mapping of a sealed file is used and replaced only under the file's lock. Badger
+// takes that lock to read a value (getFileRLocked), to truncate the file when it seals it
+// (doneWriting), to delete it (deleteLogFile) and to close it (valueLog.Close), and so does
+// RemoveValueLog. Without the lock, Badger changes mappings only in Open and for the active file.
+func UnmapSealedValueLog(db *badger.DB, number uint32) {
+	if number == ActiveValueLogNumber(db) {
 		return
+	}
+	file := valueLogFile(db, number)
+	if !file.IsValid() {
+		return
+	}
+
+	lock := fields.lock.addr(file)
+	lock.Lock()
+	defer lock.Unlock()
+	m := *fields.mmapFile.addr(file)
+	if m.Data == nil {
+		return // RemoveValueLog took the lock first
+	}
+
+	// Badger's Close fails without a mapping. One byte is too short for any value, so it is never
+	// accessed and needs no page table.
+	if placeholder, err := z.Mmap(m.Fd, false, 1); err == nil {
+		_ = z.Munmap(m.Data)
+		m.Data = placeholder
+	}
+}
+
+// WithValueLog calls f with Badger's descriptor of a value log file, or returns fs.ErrNotExist. It
+// holds the file's read lock during the call; f must not retain the descriptor.
+func WithValueLog(db *badger.DB, number uint32, f func(*os.File) error) error {
+	file := valueLogFile(db, number)
+	if !file.IsValid() {
+		return fs.ErrNotExist
 	}
 
 	lock := fields.lock.addr(file)
 	lock.RLock()
 	defer lock.RUnlock()
-	if m := *fields.mmapFile.addr(file); m != nil {
-		f(m.Data)
-	}
+	return f((*fields.mmapFile.addr(file)).Fd)
 }
 
 // valueLogFile returns a *badger.logFile, or the zero Value if the file does not exist.
@@ -124,37 +162,4 @@ func valueLogFile(db *badger.DB, number uint32) reflect.Value {
 	lock.RLock()
 	defer lock.RUnlock()
 	return fields.filesMap.value(vlog).MapIndex(reflect.ValueOf(number))
-}
-
-// ForEachSealedMapping is like WithMapping for every value log file except the active file. It
-// never blocks: it skips any file that it cannot lock immediately.
-func ForEachSealedMapping(db *badger.DB, f func(mapping []byte)) {
-	vlog := fields.vlog.value(reflect.ValueOf(db))
-	filesLock := fields.filesLock.addr(vlog)
-	if !filesLock.TryRLock() {
-		return
-	}
-
-	var files []reflect.Value
-	var maxNumber uint64
-	active := 0 // index in files
-	for it := fields.filesMap.value(vlog).MapRange(); it.Next(); {
-		if n := it.Key().Uint(); n > maxNumber {
-			maxNumber = n
-			active = len(files)
-		}
-		files = append(files, it.Value())
-	}
-	filesLock.RUnlock()
-
-	for i, file := range files {
-		lock := fields.lock.addr(file)
-		if i == active || !lock.TryRLock() {
-			continue
-		}
-		if m := *fields.mmapFile.addr(file); m != nil {
-			f(m.Data)
-		}
-		lock.RUnlock()
-	}
 }
