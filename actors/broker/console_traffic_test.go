@@ -29,12 +29,19 @@ func TestConsoleNamesClientsOfTopic(t *testing.T) {
 	if err := kadm.NewClient(client).CommitAllOffsets(t.Context(), "billing", offsets); err != nil {
 		t.Fatal(err)
 	}
+	offsets = kadm.Offsets{}
+	offsets.AddOffset("busy", 0, 2, -1)
+	if err := kadm.NewClient(client).CommitAllOffsets(t.Context(), "nightly", offsets); err != nil {
+		t.Fatal(err)
+	}
+
+	getPage(t, b, "/console/topics/busy/messages") // Browsing is not a read.
 
 	checkContains(t, getPage(t, b, "/console/clients"), escaped, "100 KiB", "<span>kgo ")
 	checkContains(t, getPage(t, b, "/console/clients?by=topic"), "topics/busy", "100 KiB")
 	checkContains(t, getPage(t, b, "/console/topics/busy"), escaped, "100 KiB", "No readers found", "Reads are known")
 	checkContains(t, getPage(t, b, "/console/topics/busy/delete"),
-		"active writers: User:ANONYMOUS ("+escaped, "groups with unread records: billing (1 offset)")
+		"active writers: User:ANONYMOUS ("+escaped, "groups: billing (1 offset unread), nightly (0 offsets unread)<")
 
 	page := getPage(t, b, "/console/topics?sort=last-write")
 	if strings.Index(page, "topics/unused") > strings.Index(page, "topics/busy") {
@@ -90,7 +97,7 @@ func TestTrafficHidesTopicsAndPrincipals(t *testing.T) {
 	for _, topic := range []string{"open", "payroll"} {
 		produceRecords(t, connect(kgo.ClientID(topic+"-app")), &kgo.Record{Topic: topic, Value: []byte("x")})
 	}
-	acl := kadm.NewACLs().Allow("User:alice").AllowHosts().Topics("open").Operations(kadm.OpDescribe)
+	acl := kadm.NewACLs().Allow("User:alice").AllowHosts().Topics("open").Operations(kadm.OpDelete)
 	if _, err := kadm.NewClient(admin).CreateACLs(t.Context(), acl); err != nil {
 		t.Fatal(err)
 	}
@@ -121,6 +128,13 @@ func TestTrafficHidesTopicsAndPrincipals(t *testing.T) {
 			t.Errorf("%s names the hidden topic or its client:\n%s", path, page)
 		}
 	}
+	for user, want := range map[string]bool{"alice": true, "admin": false} {
+		_, page := getAsUser(t, b, user, "secret", "/console/topics/open/delete")
+		if strings.Contains(page, "any that your permissions hide") != want {
+			t.Errorf("%s: want a note on hidden groups %v, got:\n%s", user, want, page)
+		}
+	}
+
 	_, page := getAsUser(t, b, "admin", "secret", "/console/clients")
 	checkContains(t, page, "payroll-app", "<span>SCRAM-SHA-512</span>")
 }

@@ -475,7 +475,7 @@ func (b *builder) tlsListeners() (names []string) {
 func (b *builder) initTrafficMonitor() {
 	b.trafficMon = trafficmon.New(b.nodeCtx, trafficmon.Options{
 		Table: b.trafficTable, RPCs: b.rpcs, Replicas: b.replicas.All, InSync: b.leaders.InSync,
-		Clients: b.server.Clients, Usage: b.store.Usage, Reserve: b.space.Reserve,
+		Clients: b.server.Clients, Usage: b.store.Usage, Reserve: b.space.Reserve, LastGrowth: b.LeaderClient.LastGrowth,
 	})
 	b.register(component{name: "traffic", rpcs: b.trafficMon.RegisterRPCs, runAsMember: tasks{b.trafficMon.Run}})
 }
@@ -526,6 +526,7 @@ func (b *builder) initObserver() {
 		name: "status", rpcs: b.observer.RegisterRPCs,
 		runAsMember: tasks{
 			b.observer.WatchStalls, b.observer.WatchOutOfService, b.observer.RunSampler, b.observer.TrackArrivals,
+			b.observer.CopyPeerTimes,
 		},
 	})
 }

@@ -23,9 +23,12 @@ const goldenMessagesDir = "testdata/messages"
 // reserve the names.
 var removedRPCs = []string{"log-digests", "log-ranges"}
 
-// removedFields holds, by golden file name, the optional last field of a message that the previous
-// release tolerates to lack. The golden files reserve the names.
-var removedFields = map[string]string{"log-ends-response": `"Misses":[{"Offset":7,"Start":7}]`}
+// removedFields holds, by golden file name, an optional field of a message that the previous release
+// tolerates to lack, and the text that precedes it. The golden files reserve the names.
+var removedFields = map[string]struct{ field, after string }{
+	"log-ends-response": {`"Misses":[{"Offset":7,"Start":7}]`, `"SizeUsed":0.5}`},
+	"traffic-response":  {`"MaxTimestamp":7`, `[{"Topic":"s"`},
+}
 
 // rpcMessages returns a zero value of every JSON request and response type, keyed by golden file
 // name.
@@ -110,9 +113,8 @@ func TestGoldenMessages(t *testing.T) {
 		v := all[name]
 		encoded := encodeFilled(t, v)
 		reserved := string(encoded)
-		if field, ok := removedFields[name]; ok {
-			end := strings.LastIndexByte(reserved, '}')
-			reserved = reserved[:end] + "," + field + reserved[end:]
+		if removed, ok := removedFields[name]; ok {
+			reserved = strings.Replace(reserved, removed.after, removed.after+","+removed.field, 1)
 		}
 		goldentest.CheckJSON(t, filepath.Join(goldenMessagesDir, name+".json"), []byte(reserved), *update)
 

@@ -114,7 +114,7 @@ func testTrafficGuide(s shell) {
 			`READERS\n.*\n.* troupe/test `,
 		"topic list --sort last-read": `\nunused .* - +-\norders +3 +3 +0 +0 +9\d\dKiB +\S+ +2\S+Z +2\S+Z\n`,
 		"topic delete orders --dry-run": `(?s)active writers: User:ANONYMOUS \(importer\), User:ANONYMOUS \(shop\)` +
-			`.*groups with unread records: billing \(\d+ offsets\)`,
+			`.*groups: billing \(\d+ offsets unread\)`,
 		"broker disks": `\n1 .*\n2 .*\n3 `,
 	}
 
@@ -151,8 +151,65 @@ func TestTopicUsageIsProjectedAndSurvivesRestart(t *testing.T) {
 	})
 	s.awaitMatch("broker disks", `unlimited +[\d.]+(s|min|h|days)\n`)
 
+	s.mustRun("", "consume orders --group nightly --num 1")
+	s.mustRun("", "group reset nightly --to end --topic orders --yes")
+	used := s.cluster.Now()
+	s.checkUseOfOrders(used)
+	s.cluster.AdvanceTime(5 * time.Minute)
+
 	s.cluster.Restart(1)
-	s.awaitOutput(expect{line: "topic list orders --format json", out: `"last_write": "2`})
+	s.checkUseOfOrders(used)
+	s.awaitMatch("topic delete orders --dry-run", `groups: nightly \(0 offsets unread\)\s*\n`)
+}
+
+// checkUseOfOrders checks the times of a topic that was written and read at about used.
+func (s shell) checkUseOfOrders(used time.Time) {
+	s.t.Helper()
+	polltest.Eventually(s.t, "the last use is known", func(context.Context) error {
+		var got []struct {
+			Write time.Time `json:"last_write"`
+			Read  time.Time `json:"last_read"`
+		}
+		out := s.run("", "topic", "list", "orders", "--format", "json").out
+		if err := json.Unmarshal([]byte(out), &got); err != nil {
+			return err
+		}
+		if len(got) != 1 || got[0].Write.Sub(used).Abs() > 2*time.Minute || got[0].Read.Sub(used).Abs() > 2*time.Minute {
+			return fmt.Errorf("got %s, want times near %v", out, used)
+		}
+		return nil
+	})
+}
+
+func TestTopicUseAndTimeLagSurviveLeaderChanges(t *testing.T) {
+	c := inprocess.Start(t, troupetest.Nodes(3), troupetest.OnDisk(), troupetest.Topic("orders", 1))
+	s := shell{t: t, cluster: c}
+	s.mustRun("", "topic alter orders --set retention.ms=-1 --yes")
+	c.MoveLeader("orders", 0, 1)
+	c.Kill(3)
+
+	client := s.client()
+	backfill := &kgo.Record{Topic: "orders", Timestamp: time.Unix(1e9, 0)}
+	if err := client.ProduceSync(t.Context(), backfill).FirstErr(); err != nil {
+		t.Fatal(err)
+	}
+	client.Close()
+	s.mustRun("", "group reset stalled --to start --topic orders --yes")
+	s.mustRun("", "consume orders --group nightly --num 1")
+	used := c.Now()
+	s.checkUseOfOrders(used)
+	s.awaitMatch("group describe stalled --format json", `"lag_seconds": *\d`) // The leader observes the record.
+	c.AdvanceTime(10 * time.Minute)
+
+	// Node 3 receives the record ten minutes late.
+	c.Restart(3)
+	c.AwaitInSync("orders", 3)
+	c.MoveLeader("orders", 0, 3)
+	s.awaitMatch("group describe stalled --format json", `"lag_seconds": *[6-9]\d\d\b`)
+	s.checkUseOfOrders(used)
+
+	c.Kill(1) // served the write and the read
+	s.checkUseOfOrders(used)
 }
 
 func TestTrafficOfKafkaBrokerIsReportedAsUnknown(t *testing.T) {

@@ -1,6 +1,7 @@
 package lag
 
 import (
+	"cmp"
 	"math"
 	"slices"
 	"sort"
@@ -13,9 +14,10 @@ const maxSpans = 64
 // Span is a range of offsets that a replica committed between two times. It begins at the end of
 // the preceding span, or at offset 0.
 type Span struct {
-	End         int64 // high watermark at Last
-	Written     int64 // cumulative size of the log at Last
-	First, Last int64 // Unix milliseconds
+	End     int64 `json:"End"`     // high watermark at Last
+	Written int64 `json:"Written"` // cumulative size of the log at Last
+	First   int64 `json:"First"`   // Unix milliseconds, like Last
+	Last    int64 `json:"Last"`
 }
 
 // Arrivals estimates when the offsets of a log were committed, from periodic observations of its
@@ -26,11 +28,14 @@ type Arrivals []Span
 // reports whether the log has grown. An earlier end is ignored, because a restarted replica applies
 // its latest entries again.
 func (a *Arrivals) Observe(start, end, written, now int64) bool {
+	// A wrong clock or a corrupt file must not hold the time lag at 0.
+	for i := range *a {
+		s := &(*a)[i]
+		s.First, s.Last = min(s.First, now), min(s.Last, now)
+	}
 	if end <= a.last().End {
 		return false
 	}
-
-	now = max(now, a.last().Last)
 
 	// The last deleted span remains, because it defines where the next one begins.
 	spans := slices.Delete(*a, 0, max(a.find(start)-1, 0))
@@ -39,6 +44,24 @@ func (a *Arrivals) Observe(start, end, written, now int64) bool {
 	}
 	*a = append(spans, Span{End: end, Written: written, First: now, Last: now})
 	return true
+}
+
+// Merge combines the observations of two replicas of a log. A replica that was down or rebuilt
+// observes offsets late, so the earlier time of each offset is retained.
+func (a Arrivals) Merge(other Arrivals, now int64) (merged Arrivals) {
+	all := slices.Concat(a, other)
+	slices.SortFunc(all, func(x, y Span) int { return cmp.Or(cmp.Compare(x.Last, y.Last), cmp.Compare(y.End, x.End)) })
+
+	for _, s := range all {
+		if s.End > merged.last().End {
+			s.First = max(s.First, merged.last().Last)
+			merged = append(merged, s)
+		}
+	}
+	for len(merged) > maxSpans {
+		merged = merged.mergeShortest(now)
+	}
+	return merged
 }
 
 // Truncate discards the observations beyond end, whose offsets will be assigned again. It reports

@@ -47,6 +47,44 @@ func TestArrivalsFollowLogBounds(t *testing.T) {
 	}
 }
 
+func TestArrivalsLowerFutureTimes(t *testing.T) {
+	var a Arrivals
+	a.Observe(0, 10, 0, 1e12)
+	a.Observe(0, 10, 0, 1000)
+	a.Observe(0, 20, 0, 2000)
+
+	for offset, want := range map[int64]int64{5: 1000, 15: 2000} {
+		if at, _, _ := a.Locate(offset); at != want {
+			t.Errorf("offset %d: got time %d, want %d", offset, at, want)
+		}
+	}
+}
+
+// Each replica is down for a third of the time, and then observes the missed offsets together.
+func TestArrivalsMergeRetainsEarlierTimes(t *testing.T) {
+	const end = 900
+	var replicas [2]Arrivals
+	for second := int64(1); second <= end; second++ {
+		for i := range replicas {
+			if isDown := second/(end/3) == int64(i); !isDown {
+				replicas[i].Observe(0, second, 0, second*1000)
+			}
+		}
+	}
+
+	const now = (end + 1) * 1000
+	merged := replicas[0].Merge(replicas[1], now)
+	if len(merged) > maxSpans {
+		t.Fatalf("got %d spans, want at most %d", len(merged), maxSpans)
+	}
+	for offset := range int64(end) {
+		want := (offset + 1) * 1000
+		if at, _, ok := merged.Locate(offset); !ok || math.Abs(float64(at-want)) > float64(now-want)/3 {
+			t.Fatalf("offset %d: got time %d, want about %d", offset, at, want)
+		}
+	}
+}
+
 func TestTimeLagIgnoresProducerClock(t *testing.T) {
 	now := time.Unix(1e6, 0)
 	for _, timestamp := range []int64{-1, 0, now.Add(time.Hour).UnixMilli()} {

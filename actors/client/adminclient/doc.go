@@ -2,6 +2,7 @@
 // and the console parse their input, call these operations and format the results.
 //
 //   - groups.go: describing groups of any type, and their committed offsets.
+//   - listing.go: listing groups and transactions while their coordinators move.
 //   - memory.go: estimating the memory for the partitions of a group.
 //   - lag.go: collecting the input of package lag.
 //   - position.go: converting log positions to offsets.

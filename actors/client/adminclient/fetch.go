@@ -37,7 +37,7 @@ type FetchRequest struct {
 	// PartitionMaxBytes limits each partition. 0 divides MaxBytes into at most MaxFetchShares
 	// parts.
 	PartitionMaxBytes int32
-	// IsProbe marks a fetch that only measures lag, so that it does not count as a read of the topic.
+	// IsProbe marks a fetch for monitoring or browsing, which does not count as a read of the topic.
 	IsProbe bool
 }
 

@@ -53,7 +53,7 @@ type fetchState struct {
 	partitions  int           // number of partitions to read
 	bytes       int64         // estimated memory usage while waiting
 	incremental bool
-	isProbe     bool // the request only measures lag; see clusterinfo.DiagnosisTag
+	isProbe     bool // the request only monitors or browses; see clusterinfo.DiagnosisTag
 	sessions    *fetchSessions
 	// memoryAvailable is set if no response memory could be reserved. It is closed when the
 	// reservation should be retried.

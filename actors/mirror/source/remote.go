@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/troupe-mq/troupe/actors/client/adminclient"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
@@ -122,7 +123,7 @@ func (r *networkRemote) ListOffsets(ctx context.Context, partitions []Partition,
 func (r *networkRemote) ListGroups(ctx context.Context) (_ kadm.ListedGroups, err error) {
 	defer r.client.calls.add(ctx)()
 	defer r.onPanic(func(cause error) { err = cause })
-	return kadm.NewClient(r.client.Client).ListGroups(ctx)
+	return adminclient.New(r.client.Client).ListGroups(ctx)
 }
 
 func (r *networkRemote) GroupOffsets(ctx context.Context, groups []string, stable bool) kadm.FetchOffsetsResponses {

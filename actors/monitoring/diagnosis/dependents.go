@@ -14,22 +14,24 @@ import (
 type Dependents struct {
 	Clients []traffic.Entry  // grouped by client and topic
 	Unread  map[string]int64 // offset lag by group; see AddUnread
+	// IsLimited is set if the user's permissions can hide groups.
+	IsLimited bool
 }
 
 // AddUnread adds a group's offset lag in a partition. A lag of lag.Unknown makes the total unknown.
 func (d Dependents) AddUnread(group string, offsets int64) {
 	if offsets == lag.Unknown || d.Unread[group] == lag.Unknown {
 		d.Unread[group] = lag.Unknown
-	} else if offsets > 0 {
+	} else {
 		d.Unread[group] += offsets
 	}
 }
 
-// maxDependentsNamed limits each list of Dependents.Lines.
-const maxDependentsNamed = 10
+// maxClientsNamed limits the writers and the readers of Dependents.Lines.
+const maxClientsNamed = 10
 
-// Lines lists the active writers, the active readers and the groups with unread records, and omits
-// empty lists. The caller must escape the result, which contains the clients' names.
+// Lines lists the active writers, the active readers and all groups with an offset or assignment,
+// and omits empty lists. The caller must escape the result, which contains the clients' names.
 func (d Dependents) Lines() (lines []string) {
 	var writers, readers, groups []string
 	for _, e := range d.Clients {
@@ -49,20 +51,23 @@ func (d Dependents) Lines() (lines []string) {
 		if offsets := d.Unread[group]; offsets == lag.Unknown {
 			groups = append(groups, group+" (lag unknown)")
 		} else {
-			groups = append(groups, group+" ("+Count(offsets, "offset")+")")
+			groups = append(groups, group+" ("+Count(offsets, "offset")+" unread)")
 		}
 	}
+	if d.IsLimited {
+		groups = append(groups, "any that your permissions hide")
+	}
 
-	add := func(title string, names []string) {
-		if omitted := len(names) - maxDependentsNamed; omitted > 0 {
-			names = append(names[:maxDependentsNamed], fmt.Sprintf("and %d more", omitted))
+	add := func(title string, names []string, limit int) {
+		if omitted := len(names) - limit; omitted > 0 {
+			names = append(names[:limit], fmt.Sprintf("and %d more", omitted))
 		}
 		if len(names) > 0 {
 			lines = append(lines, title+": "+strings.Join(names, ", "))
 		}
 	}
-	add("active writers", writers)
-	add("active readers", readers)
-	add("groups with unread records", groups)
+	add("active writers", writers, maxClientsNamed)
+	add("active readers", readers, maxClientsNamed)
+	add("groups", groups, len(groups))
 	return lines
 }

@@ -11,7 +11,7 @@ import (
 
 // NodeReport is one node's response to a Request.
 type NodeReport struct {
-	Since   time.Time   `json:"Since"` // start of the node's measurements
+	Since   time.Time   `json:"Since"` // start of the node's record of reads and writes
 	Entries []Entry     `json:"Entries,omitempty"`
 	Topics  []NodeTopic `json:"Topics,omitempty"`
 	Disk    *Disk       `json:"Disk,omitempty"`
@@ -20,11 +20,11 @@ type NodeReport struct {
 // NodeTopic is the usage of a topic on one node.
 type NodeTopic struct {
 	Topic     string    `json:"Topic"`
-	LastWrite time.Time `json:"LastWrite,omitzero"` // by the node's clock, since NodeReport.Since
+	LastWrite time.Time `json:"LastWrite,omitzero"` // see Activity
 	LastRead  time.Time `json:"LastRead,omitzero"`
-	// MaxTimestamp is the largest record timestamp in Unix milliseconds, or not positive without one.
-	MaxTimestamp int64         `json:"MaxTimestamp,omitempty"`
-	Replicas     []ReplicaSize `json:"Replicas,omitempty"`
+	// LastGrowth is the latest arrival time in the partitions that the node leads; see lag.Arrivals.
+	LastGrowth time.Time     `json:"LastGrowth,omitzero"`
+	Replicas   []ReplicaSize `json:"Replicas,omitempty"`
 }
 
 // ReplicaSize is the size of a replica's local log.
@@ -38,7 +38,7 @@ type ReplicaSize struct {
 type Report struct {
 	// Missing lists the nodes that are down or too slow to report. Their traffic is omitted.
 	Missing []int32 `json:"Missing,omitempty"`
-	// Since is the latest start of a reporting node. Earlier reads and writes may be unknown.
+	// Since is the latest NodeReport.Since. Earlier reads and writes may be unknown.
 	Since time.Time `json:"Since"`
 
 	Entries []Entry      `json:"Entries,omitempty"` // heaviest first, and Others last
@@ -52,10 +52,11 @@ type TopicUsage struct {
 	// Bytes is the local size of one replica of each partition, or Unknown.
 	Bytes     int64 `json:"Bytes"`
 	FullBytes int64 `json:"FullBytes"` // at full retention; Unknown or Unlimited
-	// LastWrite is zero if the topic never had a record. Before Report.Since, it can be a producer's
-	// timestamp.
+	// LastWrite and LastRead are zero if they are unknown or do not exist.
 	LastWrite time.Time `json:"LastWrite,omitzero"`
-	LastRead  time.Time `json:"LastRead,omitzero"` // zero if no read is known
+	LastRead  time.Time `json:"LastRead,omitzero"`
+	// LastGrowth is an upper bound of an unknown LastWrite. It is zero if the topic never had a record.
+	LastGrowth time.Time `json:"LastGrowth,omitzero"`
 }
 
 // Merge combines the nodes' reports. partitions returns the number of partitions of a topic.
@@ -80,20 +81,22 @@ func (r Request) Merge(reports []NodeReport, missing []int32, partitions func(to
 	slices.SortFunc(merged.Disks, func(a, b Disk) int { return cmp.Compare(a.Node, b.Node) })
 	if r.Query.Usage {
 		for _, name := range slices.Sorted(slices.Values(r.Topics)) {
-			merged.Topics = append(merged.Topics, mergeTopic(name, partitions(name), topics[name], merged.Since))
+			merged.Topics = append(merged.Topics, mergeTopic(name, partitions(name), topics[name]))
 		}
 	}
 	return merged
 }
 
-func mergeTopic(name string, partitions int, reports []NodeTopic, since time.Time) TopicUsage {
+// lastWritePrecision is the time by which a log may grow after the last known write.
+const lastWritePrecision = 2 * time.Minute
+
+func mergeTopic(name string, partitions int, reports []NodeTopic) TopicUsage {
 	usage := TopicUsage{Topic: name}
 	sizes := slices.Repeat([]ReplicaSize{{Bytes: Unknown, FullBytes: Unknown}}, partitions)
-	var maxTimestamp int64
 	for _, t := range reports {
 		usage.LastWrite = latest(usage.LastWrite, t.LastWrite)
 		usage.LastRead = latest(usage.LastRead, t.LastRead)
-		maxTimestamp = max(maxTimestamp, t.MaxTimestamp)
+		usage.LastGrowth = latest(usage.LastGrowth, t.LastGrowth)
 
 		for _, replica := range t.Replicas {
 			if p := int(replica.Partition); p < partitions { // The peer's metadata can be newer.
@@ -108,10 +111,9 @@ func mergeTopic(name string, partitions int, reports []NodeTopic, since time.Tim
 		usage.FullBytes = addSizes(usage.FullBytes, size.FullBytes)
 	}
 
-	// A restarted node has lost its times. The records' own timestamps replace them, but a producer's
-	// clock cannot claim a write that the nodes would have seen.
-	if maxTimestamp > 0 && usage.LastWrite.Before(since) {
-		usage.LastWrite = latest(usage.LastWrite, time.UnixMilli(min(maxTimestamp, since.UnixMilli())))
+	// Later growth reveals a write whose time was lost, as in a crash.
+	if usage.LastGrowth.Sub(usage.LastWrite) > lastWritePrecision {
+		usage.LastWrite = time.Time{}
 	}
 	return usage
 }
@@ -158,7 +160,7 @@ func CompareTopics(order string, a, b TopicUsage) (result int) {
 	case "full-size":
 		result = cmp.Compare(b.FullBytes, a.FullBytes)
 	case "last-write":
-		result = a.LastWrite.Compare(b.LastWrite)
+		result = latest(a.LastWrite, a.LastGrowth).Compare(latest(b.LastWrite, b.LastGrowth))
 	case "last-read":
 		result = a.LastRead.Compare(b.LastRead)
 	}

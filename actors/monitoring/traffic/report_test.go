@@ -38,20 +38,24 @@ func TestMergeCountsOneReplicaPerPartition(t *testing.T) {
 	}
 }
 
-func TestLastWriteUsesTimestampsOnlyBeforeRestart(t *testing.T) {
-	at := time.UnixMilli
+func TestLastWriteIsUnknownAfterUnseenGrowth(t *testing.T) {
+	at := func(seconds int64) time.Time { return time.Unix(seconds, 0) }
 	for name, c := range map[string]struct {
-		topic NodeTopic
+		nodes []NodeTopic
 		want  time.Time
 	}{
-		"never":               {NodeTopic{MaxTimestamp: -1}, time.Time{}},
-		"backfill":            {NodeTopic{LastWrite: at(2000), MaxTimestamp: 5}, at(2000)},
-		"seen, future record": {NodeTopic{LastWrite: at(2000), MaxTimestamp: 9000}, at(2000)},
-		"before the restart":  {NodeTopic{MaxTimestamp: 500}, at(500)},
-		"future record":       {NodeTopic{MaxTimestamp: 9000}, at(1000)},
+		"never":           {[]NodeTopic{{}}, time.Time{}},
+		"previous leader": {[]NodeTopic{{LastWrite: at(1000)}, {LastGrowth: at(1001)}}, at(1000)},
+		"no write known":  {[]NodeTopic{{LastGrowth: at(1000)}}, time.Time{}},
+		"lost in a crash": {[]NodeTopic{{LastWrite: at(1000), LastGrowth: at(9000)}}, time.Time{}},
 	} {
-		if got := mergeTopic("t", 0, []NodeTopic{c.topic}, at(1000)).LastWrite; !got.Equal(c.want) {
+		if got := mergeTopic("t", 0, c.nodes).LastWrite; !got.Equal(c.want) {
 			t.Errorf("%s: got %v, want %v", name, got, c.want)
 		}
+	}
+
+	unknown, old := TopicUsage{LastGrowth: at(9000)}, TopicUsage{LastWrite: at(1000)}
+	if CompareTopics("last-write", old, unknown) >= 0 {
+		t.Error("a topic that has grown recently ranks as abandoned")
 	}
 }

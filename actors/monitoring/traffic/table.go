@@ -39,14 +39,12 @@ type Table struct {
 	others  *Client // has at most one row per topic, and does not count toward maxRows
 	rows    int
 	topics  map[TopicID]Activity // outlives the rows
+	since   time.Time            // start of topics
 
 	windowStart     time.Time // rates cover the time since then
 	nextWindowStart time.Time // of the last tick
 	principals      principalSeries
 }
-
-// Activity holds the times of a topic's last write and fetch on one node, or zero times.
-type Activity struct{ LastWrite, LastRead time.Time }
 
 type clientKey struct{ principal, id string }
 
@@ -66,7 +64,7 @@ func NewTable(maxRows int, now func() time.Time) *Table {
 	start := now()
 	t := &Table{
 		now: now, maxRows: maxRows, clients: map[clientKey]*Client{}, topics: map[TopicID]Activity{},
-		windowStart: start, nextWindowStart: start, principals: newPrincipalSeries(),
+		since: start, windowStart: start, nextWindowStart: start, principals: newPrincipalSeries(),
 	}
 	t.others = &Client{table: t, key: clientKey{principal: Others, id: Others}}
 	return t
@@ -183,8 +181,7 @@ func (t *Table) collectLocked() (now time.Time) {
 		t.principals.add(r.client.key.principal, r.collectLocked(now))
 
 		if r.topic != (TopicID{}) && r.lastActive.Equal(now) {
-			a := t.topics[r.topic]
-			t.topics[r.topic] = Activity{latest(a.LastWrite, r.lastWrite), latest(a.LastRead, r.lastFetch)}
+			t.addActivityLocked(Activity{Topic: r.topic, LastWrite: r.lastWrite, LastRead: r.lastFetch}, now)
 		}
 	}
 	return now
@@ -265,14 +262,6 @@ func (t *Table) Tick(exists func(TopicID) bool) {
 	t.windowStart, t.nextWindowStart = t.nextWindowStart, now
 	t.principals.retainHeaviest(weights)
 	maps.DeleteFunc(t.topics, func(id TopicID, _ Activity) bool { return !exists(id) })
-}
-
-// Activities returns the activity of each topic that clients have used on this node.
-func (t *Table) Activities() map[TopicID]Activity {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.collectLocked()
-	return maps.Clone(t.topics)
 }
 
 // Entries returns the rows that a request may see, grouped as its query specifies. topics maps the

@@ -80,12 +80,12 @@ func TestInactiveClientsExpireButTopicActivityRemains(t *testing.T) {
 	if got := table.rank(Query{By: ByClient}); len(got) != 0 || table.rows != 0 || client.Serves("a") {
 		t.Errorf("got %+v and %d rows, want an empty table", got, table.rows)
 	}
-	if got := table.Activities()[orders]; got != (Activity{used, used}) {
+	if got, _ := table.Activities(); len(got) != 1 || !got[0].LastWrite.Equal(used) || !got[0].LastRead.Equal(used) {
 		t.Errorf("got activity %v, want %v", got, used)
 	}
 
 	table.Tick(func(TopicID) bool { return false })
-	if got := table.Activities(); len(got) != 0 {
+	if got, _ := table.Activities(); len(got) != 0 {
 		t.Errorf("got %v for deleted topics", got)
 	}
 }

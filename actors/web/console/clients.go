@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/troupe-mq/troupe/actors/client/adminclient"
 	"github.com/troupe-mq/troupe/actors/monitoring/diagnosis"
 	"github.com/troupe-mq/troupe/actors/monitoring/traffic"
 )
@@ -44,6 +45,12 @@ func (c *Console) clientsPage(ctx context.Context, r *http.Request) (*pageData, 
 	page := &pageData{Title: "Clients", Body: view, RefreshSeconds: 5}
 	page.addWarning("the traffic is incomplete", err)
 	return page, nil
+}
+
+// ReadRange reads as a probe, so that browsing does not make a topic appear to be in use.
+func (c *userClient) ReadRange(ctx context.Context, r adminclient.Range) (adminclient.Read, error) {
+	r.IsProbe = true
+	return c.Client.ReadRange(ctx, r)
 }
 
 // topicTraffic is the template data for the use of one topic.
@@ -113,9 +120,9 @@ func (c *Console) describeDependents(ctx context.Context, client *userClient, to
 	}
 	page.addWarning("the deletion will be rejected", client.CheckNotProtected(ctx, topic))
 	page.addWarning("more clients may use the topic", trafficErr)
-	page.addWarning("more groups may have unread records", groupsErr)
+	page.addWarning("more groups may use the topic", groupsErr)
 
-	dependents := diagnosis.Dependents{Clients: report.Entries, Unread: map[string]int64{}}
+	dependents := diagnosis.Dependents{Clients: report.Entries, Unread: map[string]int64{}, IsLimited: view.mayHideGroups}
 	for _, g := range view.Groups {
 		dependents.AddUnread(g.Name, g.Lag)
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/troupe-mq/troupe/actors/client/adminclient"
 	"github.com/troupe-mq/troupe/storage/panics"
 )
 
@@ -98,10 +99,12 @@ func silentNodes(err error) (ids []int) {
 	return ids
 }
 
-// warnIncompleteList adds a warning if err describes failures of individual brokers, or if part of
-// stateTopic is offline, whose entries the brokers omit silently. It returns other errors.
+// warnIncompleteList adds a warning if err describes a partial listing, or if part of stateTopic is
+// offline, whose entries the brokers omit silently. It returns other errors.
 func (c *Console) warnIncompleteList(d *pageData, stateTopic string, err error) error {
-	if err != nil && !errors.As(err, new(*kadm.ShardErrors)) {
+	if incomplete, ok := errors.AsType[adminclient.IncompleteListError](err); ok {
+		err = incomplete.Err
+	} else if err != nil && !errors.As(err, new(*kadm.ShardErrors)) {
 		return err
 	}
 

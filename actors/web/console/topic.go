@@ -31,7 +31,8 @@ type topicView struct {
 	Traffic topicTraffic
 
 	Groups            []*group
-	GroupsNotSearched int // groups beyond maxGroupsSearched or the time limit
+	GroupsNotSearched int  // groups beyond maxGroupsSearched or the time limit
+	mayHideGroups     bool // because of the user's permissions
 }
 
 type partitionRow struct {

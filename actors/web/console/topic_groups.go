@@ -22,9 +22,11 @@ func (c *Console) loadTopicGroups(ctx context.Context, client *userClient, v *to
 	defer cancel()
 
 	listed, err := client.ListGroups(ctx)
+	total := len(listed)
 	maps.DeleteFunc(listed, func(name string, _ kadm.ListedGroup) bool {
 		return !client.permissions.Group(name).Describe()
 	})
+	v.mayHideGroups = len(listed) < total || !client.permissions.Cluster().Describe()
 
 	var all []*group
 	for _, g := range listed.Sorted()[:min(len(listed), maxGroupsSearched)] {

@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,12 +12,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/troupe-mq/troupe/actors/client/adminclient"
 	"github.com/troupe-mq/troupe/protocol/backoff"
 )
 
 const (
 	listFailoverTimeout  = 5 * time.Second // limits the wait for new coordinators
-	listRetryInterval    = 250 * time.Millisecond
 	failureCheckInterval = time.Second
 )
 
@@ -59,43 +58,18 @@ func ListFromBrokers[T any](ctx context.Context, seed kmsg.Requestor, list ListF
 	return list.gather(ctx, seed, ids)
 }
 
-// ListFromCoordinators is like ListFromBrokers for entries that are stored in stateTopic. If a
-// broker is unreachable, or a partition of that topic has no leader or changes it during the
-// listing, it briefly waits for new leaders and queries those.
+// ListFromCoordinators is like ListFromBrokers for entries that are stored in stateTopic; see
+// adminclient.ListFromCoordinators.
 func ListFromCoordinators[T any](
 	ctx context.Context, seed kmsg.Requestor, stateTopic string, list ListFunc[T],
 ) ([]T, error) {
-	before, leaderErr := findLeaders(ctx, seed, stateTopic)
-	partial, err := ListFromBrokers(ctx, seed, list)
-	err = cmp.Or(err, leaderErr)
-	if err == nil {
-		err = before.checkUnchanged(ctx, seed, stateTopic)
-	}
-
-	failure, isFailure := errors.AsType[Failure](err)
-	isCoordinatorUnreachable := isFailure && errors.As(failure.Err, new(unreachableError))
-	if !isCoordinatorUnreachable {
-		return partial, err
-	}
-
-	deadline := time.Now().Add(listFailoverTimeout)
-	for time.Now().Before(deadline) && backoff.Sleep(ctx, listRetryInterval) == nil {
-		leaders, err := describeLeaders(ctx, seed, stateTopic)
-		if err != nil {
-			continue
+	return adminclient.ListFromCoordinators(ctx, seed, stateTopic, listFailoverTimeout, func(ids []int32) ([]T, error) {
+		if ids == nil {
+			return ListFromBrokers(ctx, seed, list)
 		}
-
-		all, err := list.gather(ctx, seed, leaders.brokers())
-		if err == nil && leaders.checkUnchanged(ctx, seed, stateTopic) == nil {
-			return all, nil
-		}
-	}
-
-	return partial, err
+		return list.gather(ctx, seed, ids)
+	})
 }
-
-// unreachableError marks a listing that lacks the entries of an unreachable coordinator.
-type unreachableError struct{ error }
 
 // brokerListing is the result of a ListFunc.
 type brokerListing[T any] struct {
@@ -114,7 +88,8 @@ func (list ListFunc[T]) gather(ctx context.Context, seed kmsg.Requestor, ids []i
 		results[id] = result
 		go func() {
 			entries, err := list(ctx, id)
-			for kerr.IsRetriable(err) && backoff.Sleep(ctx, listRetryInterval) == nil { // a coordinator may be loading
+			// A coordinator may be loading.
+			for kerr.IsRetriable(err) && backoff.Sleep(ctx, adminclient.ListRetryInterval) == nil {
 				entries, err = list(ctx, id)
 			}
 			result <- brokerListing[T]{entries: entries, err: err}
@@ -138,13 +113,8 @@ func (list ListFunc[T]) gather(ctx context.Context, seed kmsg.Requestor, ids []i
 		return all, nil
 	}
 
-	err = describedError{
-		text: "the list may be incomplete: " + strings.Join(failures, "; "), cause: errors.Join(causes...),
-	}
-	if unreachable {
-		err = unreachableError{err}
-	}
-	return all, Failure{err}
+	err = describedError{text: strings.Join(failures, "; "), cause: errors.Join(causes...)}
+	return all, Failure{adminclient.IncompleteListError{Err: err, IsFailover: unreachable}}
 }
 
 // awaitListing waits for a broker's result until the broker fails or ctx is done.

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/troupe-mq/troupe/actors/client/adminclient"
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
 )
 
@@ -85,7 +86,7 @@ func listEntityNames(ctx context.Context, r *session, entity *entityType) (names
 	case "groups":
 		// A group can exist without settings, and settings without a group, so both lists are
 		// merged.
-		all, err := r.admin.ListGroups(ctx)
+		all, err := adminclient.New(r.client).ListGroups(ctx)
 		names = all.Groups()
 		if err != nil {
 			return nil, err

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/troupe-mq/troupe/actors"
+	"github.com/troupe-mq/troupe/actors/monitoring/traffic"
 	"github.com/troupe-mq/troupe/actors/replica"
 	"github.com/troupe-mq/troupe/protocol/lag"
 	"github.com/troupe-mq/troupe/raft/partition"
@@ -22,11 +23,10 @@ import (
 const (
 	// arrivalInterval is the resolution of the time lag.
 	arrivalInterval = time.Second
-	// arrivalSaveInterval is the period whose arrival times a crash loses. Those records then count
-	// from the restart.
-	arrivalSaveInterval = time.Minute
-	// arrivalsFile is the name of the saved arrival times in the data directory. It is only a hint for
-	// monitoring, so it is neither synced nor replicated.
+	// A crash loses the times since the last save. The interval between saves grows with the file.
+	minSaveInterval, saveIntervalPerLog = 10 * time.Second, 5 * time.Millisecond
+	// arrivalsFile is the name of savedArrivals in the data directory. It is only a hint for
+	// monitoring, so it is not synced.
 	arrivalsFile = "arrival-times"
 	// maxGrowthPause is the time without appends after which a log is not approaching retention.bytes.
 	maxGrowthPause = 10 * time.Minute
@@ -36,17 +36,23 @@ const (
 // time lag survives a change of leader. It is safe for concurrent use.
 type arrivalTable struct {
 	mu      sync.Mutex
-	logs    map[storage.RaftGroupID]lag.Arrivals
-	changed bool // since the last save
+	logs    arrivalsByLog
+	changed bool               // since the last save
+	topics  []traffic.Activity // as of the last save
 }
+
+type arrivalsByLog = map[storage.RaftGroupID]lag.Arrivals
 
 // savedArrivals is the gob-encoded content of arrivalsFile.
 type savedArrivals struct {
 	ClusterID string // another cluster would use the same Raft group IDs
-	Logs      map[storage.RaftGroupID]lag.Arrivals
+	Logs      arrivalsByLog
+	Topics    []traffic.Activity // with Since, the result of traffic.Table.Activities
+	Since     time.Time
 }
 
-func (t *arrivalTable) observe(ref *replica.Ref, now time.Time) {
+// observe records the end of a log, and reports whether its leader has just appended to it.
+func (t *arrivalTable) observe(ref *replica.Ref, now time.Time) (isWritten bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 
@@ -57,15 +63,16 @@ func (t *arrivalTable) observe(ref *replica.Ref, now time.Time) {
 	if v.Role == replica.Leader && a.Truncate(v.HighWatermark) {
 		t.logs[v.RaftGroup], t.changed = a, true
 	}
+
+	// A query of the lag can observe the growth first. Records of earlier epochs can have any age.
+	hasGrown := now.Sub(time.UnixMilli(a.LastGrowth())) < 2*arrivalInterval
+	return hasGrown && v.Role == replica.Leader && partition.EpochOf(v.Epochs(), v.HighWatermark) == v.Epoch
 }
 
 // observeLocked records the end of a log and returns its arrival times. The caller must hold t.mu.
 func (t *arrivalTable) observeLocked(v *replica.View, now time.Time) lag.Arrivals {
 	a := t.logs[v.RaftGroup]
 	if a.Observe(v.LogStart, v.HighWatermark, v.Written(), now.UnixMilli()) {
-		if t.logs == nil {
-			t.logs = make(map[storage.RaftGroupID]lag.Arrivals)
-		}
 		t.logs[v.RaftGroup], t.changed = a, true
 	}
 	return a
@@ -97,96 +104,105 @@ func (t *arrivalTable) backlog(v *replica.View, offset int64, policy partition.P
 	return b
 }
 
-// retain removes the logs for which exists returns false.
-func (t *arrivalTable) retain(exists func(storage.RaftGroupID) bool) {
+// LastGrowth returns the latest arrival time of a leader's log, or zero. A follower's time can be
+// too late, because only leaders copy the times of their peers.
+func (c *LeaderClient) LastGrowth(v *replica.View) (at time.Time) {
+	c.arrivals.mu.Lock()
+	defer c.arrivals.mu.Unlock()
+	if a := c.arrivals.logs[v.RaftGroup]; len(a) > 0 && v.Role == replica.Leader {
+		at = time.UnixMilli(a.LastGrowth())
+	}
+	return at
+}
+
+// merge adds the times of a peer or a saved file.
+func (t *arrivalTable) merge(logs arrivalsByLog, now time.Time) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for id, a := range logs {
+		t.logs[id], t.changed = t.logs[id].Merge(a, now.UnixMilli()), true
+	}
+}
+
+// retain removes the logs for which exists returns false, and returns the remaining number.
+func (t *arrivalTable) retain(exists func(storage.RaftGroupID) bool) int {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	maps.DeleteFunc(t.logs, func(id storage.RaftGroupID, _ lag.Arrivals) bool { return !exists(id) })
+	return len(t.logs)
 }
 
-// load restores the times that save has written, and returns their cluster ID. A missing file is no
-// error.
-func (t *arrivalTable) load(dir string) (clusterID string, err error) {
+// loadArrivals returns the content that save has written. A missing file is no error.
+func loadArrivals(dir string) (saved savedArrivals, err error) {
 	data, err := os.ReadFile(filepath.Join(dir, arrivalsFile))
 	if errors.Is(err, fs.ErrNotExist) {
-		return "", nil
+		return saved, nil
 	}
-	if err != nil {
-		return "", err
+	if err == nil {
+		err = gob.NewDecoder(bytes.NewReader(data)).Decode(&saved)
 	}
-
-	var saved savedArrivals
-	if err := gob.NewDecoder(bytes.NewReader(data)).Decode(&saved); err != nil {
-		return "", err
-	}
-
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.logs = saved.Logs
-	return saved.ClusterID, nil
+	return saved, err
 }
 
-// save writes the table to dir if it has changed.
-func (t *arrivalTable) save(dir, clusterID string) error {
-	logs := t.takeChanged()
-	if logs == nil {
-		return nil
-	}
-
-	var data bytes.Buffer
-	if err := gob.NewEncoder(&data).Encode(savedArrivals{ClusterID: clusterID, Logs: logs}); err != nil {
+// save writes the table and the other fields of saved to dir, unless they are unchanged.
+func (t *arrivalTable) save(dir string, saved savedArrivals) error {
+	data, err := t.encodeChanged(saved)
+	if data == nil || err != nil {
 		return err
 	}
+
 	path := filepath.Join(dir, arrivalsFile)
-	if err := os.WriteFile(path+".tmp", data.Bytes(), 0o600); err != nil {
+	if err := os.WriteFile(path+".tmp", data, 0o600); err != nil {
 		return err
 	}
 	return os.Rename(path+".tmp", path)
 }
 
-// takeChanged returns a copy of the table, or nil if it has not changed since the last call.
-func (t *arrivalTable) takeChanged() map[storage.RaftGroupID]lag.Arrivals {
+// encodeChanged returns nil if nothing has changed since the last call.
+func (t *arrivalTable) encodeChanged(saved savedArrivals) ([]byte, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if !t.changed {
-		return nil
+	if !t.changed && slices.Equal(t.topics, saved.Topics) {
+		return nil, nil
 	}
 
-	t.changed = false
-	logs := make(map[storage.RaftGroupID]lag.Arrivals, len(t.logs))
-	for id, a := range t.logs {
-		logs[id] = slices.Clone(a)
-	}
-	return logs
+	saved.Logs, t.topics, t.changed = t.logs, saved.Topics, false
+	var data bytes.Buffer
+	err := gob.NewEncoder(&data).Encode(saved)
+	return data.Bytes(), err
 }
 
 // TrackArrivals records when the local logs grow, until the node stops. Unless ArrivalsDir is
-// empty, the times survive a restart, which would otherwise resolve every lag alert.
+// empty, these times and the activity of topics survive a restart, which would otherwise resolve
+// every lag alert and make topics appear unused.
 func (o *Observer) TrackArrivals() {
-	var savedBy string
+	var saved savedArrivals
 	if o.ArrivalsDir != "" {
 		var err error
-		if savedBy, err = o.arrivals.load(o.ArrivalsDir); err != nil {
-			o.nodeCtx.Log.Warn("cannot load the arrival times of records; their time lag counts from now", "error", err)
+		if saved, err = loadArrivals(o.ArrivalsDir); err != nil {
+			o.nodeCtx.Log.Warn("cannot load the arrival times of records and the last use of topics", "error", err)
+			saved = savedArrivals{}
 		}
+		o.arrivals.merge(saved.Logs, o.nodeCtx.Now())
 	}
 
 	// Until the node is ready, its metadata may lack the cluster ID and the partitions.
 	if o.nodeCtx.Wait(actors.Forever, o.Ready, o.nodeCtx.Stopping) != 0 {
 		return
 	}
-	if savedBy != "" && savedBy != o.nodeCtx.Image().ClusterID {
+	if saved.ClusterID == "" || saved.ClusterID == o.nodeCtx.Image().ClusterID {
+		o.Traffic.AddActivities(saved.Since, saved.Topics...)
+	} else {
 		o.arrivals.retain(func(storage.RaftGroupID) bool { return false })
 	}
 
-	nextSave := o.nodeCtx.Now().Add(arrivalSaveInterval)
+	var nextSave time.Time
 	o.nodeCtx.Every(arrivalInterval, func(time.Time) {
-		now := o.observeArrivals()
-		if now.After(nextSave) {
-			nextSave = now.Add(arrivalSaveInterval)
-			o.saveArrivals()
+		if now := o.observeArrivals(); now.After(nextSave) {
+			nextSave = now.Add(o.saveArrivals())
 		}
 	})
+	o.observeArrivals()
 	o.saveArrivals()
 }
 
@@ -194,22 +210,26 @@ func (o *Observer) TrackArrivals() {
 func (o *Observer) observeArrivals() time.Time {
 	image, now := o.nodeCtx.Image(), o.nodeCtx.Now()
 	o.Replicas.Each(func(ref *replica.Ref) {
-		if image.RaftGroup(ref.RaftGroup) != nil {
-			o.arrivals.observe(ref, now)
+		// The traffic table counts only the writes of clients, not those of mirrors or dead letters.
+		p := image.RaftGroup(ref.RaftGroup)
+		if p != nil && o.arrivals.observe(ref, now) && image.Topics[p.Topic] != nil {
+			o.Traffic.AddActivities(time.Time{}, traffic.Activity{Topic: image.Topics[p.Topic].ID, LastWrite: now})
 		}
 	})
 	return now
 }
 
-func (o *Observer) saveArrivals() {
+// saveArrivals returns the interval until the next save.
+func (o *Observer) saveArrivals() time.Duration {
 	image := o.nodeCtx.Image()
-	o.arrivals.retain(func(id storage.RaftGroupID) bool { return image.RaftGroup(id) != nil })
-	if o.ArrivalsDir == "" {
-		return
-	}
+	logs := o.arrivals.retain(func(id storage.RaftGroupID) bool { return image.RaftGroup(id) != nil })
 
-	// A full or failing disk is reported elsewhere.
-	if err := o.arrivals.save(o.ArrivalsDir, image.ClusterID); err != nil {
-		o.nodeCtx.Log.Debug("cannot save the arrival times of records", "error", err)
+	if o.ArrivalsDir != "" {
+		saved := savedArrivals{ClusterID: image.ClusterID}
+		saved.Topics, saved.Since = o.Traffic.Activities()
+		if err := o.arrivals.save(o.ArrivalsDir, saved); err != nil { // A failing disk is reported elsewhere.
+			o.nodeCtx.Log.Debug("cannot save the arrival times of records", "error", err)
+		}
 	}
+	return max(time.Duration(logs)*saveIntervalPerLog, minSaveInterval)
 }

@@ -22,9 +22,9 @@ func viewOfLog(end int64) *replica.View {
 func TestArrivalsSurviveRestart(t *testing.T) {
 	for clusterID, want := range map[string]int64{"cluster": time.Hour.Milliseconds(), "another": 0} {
 		dir, start := t.TempDir(), time.Unix(1000, 0)
-		var before arrivalTable
+		before := arrivalTable{logs: arrivalsByLog{}}
 		before.observeLocked(viewOfLog(10), start)
-		if err := before.save(dir, "cluster"); err != nil {
+		if err := before.save(dir, savedArrivals{ClusterID: "cluster"}); err != nil {
 			t.Fatal(err)
 		}
 
@@ -60,7 +60,7 @@ func TestBacklogSizeCountsOnlyBeforeDeletion(t *testing.T) {
 		"compact and delete": {partition.Policy{Compact: true, Delete: true, RetentionBytes: 1000}, 0, 0},
 		"unlimited":          {partition.Policy{Delete: true, RetentionBytes: -1}, 0, 0},
 	} {
-		var table arrivalTable
+		table := arrivalTable{logs: arrivalsByLog{}}
 		start := time.Unix(1000, 0)
 		table.observeLocked(viewOfLog(10), start)
 		if got := table.backlog(viewOfLog(10), 1, tc.policy, start.Add(tc.idle)); got.SizeUsed != tc.want {

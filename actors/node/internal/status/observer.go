@@ -238,4 +238,5 @@ func (o *Observer) RegisterRPCs(t *rpc.Registry) {
 	tracesRPC.HandleInGoroutine(t, o.handleTraces)
 	throttledRPC.HandleInGoroutine(t, o.handleThrottled)
 	trendsRPC.HandleInGoroutine(t, o.handleTrends)
+	timesRPC.HandleInGoroutine(t, o.handleTimes)
 }

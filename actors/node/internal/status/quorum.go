@@ -32,7 +32,10 @@ type LeaderClient struct {
 
 // NewLeaderClient returns the LeaderClient of a node.
 func NewLeaderClient(nodeCtx *nodectx.Node, l LeaderTracker, r Replicas) *LeaderClient {
-	return &LeaderClient{nodeCtx: nodeCtx, leaders: l, replicas: r, clientSearch: actors.NewSemaphore()}
+	return &LeaderClient{
+		nodeCtx: nodeCtx, leaders: l, replicas: r, clientSearch: actors.NewSemaphore(),
+		arrivals: arrivalTable{logs: arrivalsByLog{}, changed: true},
+	}
 }
 
 // RegisterRPCs registers the handlers for the queries of other nodes.

@@ -1,6 +1,7 @@
 package trafficmon
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"time"
@@ -11,39 +12,20 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// logHistory holds the measurements of one local replica. Unlike the counts of client requests,
-// they include the node's own writes, such as those of mirrors and dead-letter topics.
-type logHistory struct {
-	rate        traffic.WriteRate
-	leaderBytes uint64    // committed as leader, as of the last sample
-	lastWrite   time.Time // of the sample that found an increase
-}
-
-// sampleLogs measures the local replicas and drops the removed ones. The caller must hold m.turn.
+// sampleLogs measures the local replicas and drops the removed ones. Unlike the counts of client
+// requests, the rates include the writes of mirrors and dead letters. The caller must hold m.turn.
 func (m *Monitor) sampleLogs(now time.Time) {
 	refs := m.options.Replicas()
-	logs := make(map[storage.ReplicaID]*logHistory, len(refs))
+	rates := make(map[storage.ReplicaID]*traffic.WriteRate, len(refs))
 	for _, ref := range refs {
-		h := m.logs[ref.Replica]
-		if h == nil {
-			h = &logHistory{}
-		}
-		logs[ref.Replica] = h
-
-		status := ref.Status()
-		if status.Counts.Bytes > h.leaderBytes {
-			h.lastWrite = now
-		}
-		h.leaderBytes = status.Counts.Bytes
-
 		// A replica that is catching up writes faster than the producers.
 		if m.options.InSync(ref.RaftGroup, ref.Replica) {
-			h.rate.Observe(now, ref.View().Written())
-		} else {
-			h.rate = traffic.WriteRate{}
+			rate := cmp.Or(m.rates[ref.Replica], &traffic.WriteRate{})
+			rate.Observe(now, ref.View().Written())
+			rates[ref.Replica] = rate
 		}
 	}
-	m.logs = logs
+	m.rates = rates
 }
 
 // growthOf returns the size, write rate and limits of a replica of t. The caller must hold m.turn.
@@ -61,21 +43,27 @@ func (m *Monitor) growthOf(t *metadata.Topic, ref *replica.Ref) traffic.Growth {
 		g.RetentionMS, g.RetentionBytes = settings.Policy.RetentionMS, settings.Policy.RetentionBytes
 	}
 
-	if h := m.logs[ref.Replica]; h != nil {
-		g.BytesPerSecond = h.rate.PerSecond(m.nodeCtx.Now(), ref.View().Written())
+	if rate := m.rates[ref.Replica]; rate != nil {
+		g.BytesPerSecond = rate.PerSecond(m.nodeCtx.Now(), ref.View().Written())
 	}
 	return g
 }
 
-// topicUsage returns the local usage of the named topics. The caller must hold m.turn.
+// topicUsage returns the local usage of the named topics, and the time since which it is recorded.
+// The caller must hold m.turn.
 func (m *Monitor) topicUsage(
 	image *metadata.Image, names map[traffic.TopicID]string, withSizes bool,
-) (all []traffic.NodeTopic) {
-	activities := m.options.Table.Activities()
+) (all []traffic.NodeTopic, since time.Time) {
 	byName := make(map[string]*traffic.NodeTopic, len(names))
-	for id, name := range names {
-		a := activities[id]
-		byName[name] = &traffic.NodeTopic{Topic: name, LastWrite: a.LastWrite, LastRead: a.LastRead}
+	for _, name := range names {
+		byName[name] = &traffic.NodeTopic{Topic: name}
+	}
+
+	activities, since := m.options.Table.Activities()
+	for _, a := range activities {
+		if usage := byName[names[a.Topic]]; usage != nil {
+			usage.LastWrite, usage.LastRead = a.LastWrite, a.LastRead
+		}
 	}
 
 	for _, ref := range m.options.Replicas() {
@@ -85,9 +73,8 @@ func (m *Monitor) topicUsage(
 		}
 
 		usage := byName[p.Topic]
-		usage.MaxTimestamp = max(usage.MaxTimestamp, ref.View().Source().MaxTimestamp)
-		if h := m.logs[ref.Replica]; h != nil && h.lastWrite.After(usage.LastWrite) {
-			usage.LastWrite = h.lastWrite
+		if at := m.options.LastGrowth(ref.View()); at.After(usage.LastGrowth) {
+			usage.LastGrowth = at
 		}
 		if withSizes {
 			g := m.growthOf(image.Topics[p.Topic], ref)
@@ -99,7 +86,7 @@ func (m *Monitor) topicUsage(
 	for _, name := range slices.Sorted(maps.Keys(byName)) {
 		all = append(all, *byName[name])
 	}
-	return all
+	return all, since
 }
 
 // forecastDisk projects the growth of all local replicas. The caller must hold m.turn.

@@ -21,10 +21,11 @@ import (
 
 // Options holds the dependencies of a Monitor.
 type Options struct {
-	Table    *traffic.Table
-	RPCs     *rpc.Registry
-	Replicas func() []*replica.Ref
-	InSync   func(storage.RaftGroupID, storage.ReplicaID) bool
+	Table      *traffic.Table
+	RPCs       *rpc.Registry
+	Replicas   func() []*replica.Ref
+	InSync     func(storage.RaftGroupID, storage.ReplicaID) bool
+	LastGrowth func(*replica.View) time.Time // see status.LeaderClient
 	// Clients lists the open connections; see server.Server.Clients.
 	Clients func(filter string, limit int) []server.Client
 	Usage   func() storage.Usage
@@ -37,9 +38,9 @@ type Monitor struct {
 	options Options
 	nodeCtx *nodectx.Node
 
-	// turn guards logs. It also limits the memory and CPU time of queries to those of one report.
-	turn actors.Semaphore
-	logs map[storage.ReplicaID]*logHistory
+	// turn guards rates. It also limits the memory and CPU time of queries to those of one report.
+	turn  actors.Semaphore
+	rates map[storage.ReplicaID]*traffic.WriteRate
 }
 
 // New returns a Monitor for the node.
@@ -124,7 +125,7 @@ func (m *Monitor) handleReport(_ metadata.NodeID, request traffic.Request) (traf
 		request.AddConnections(report.Entries, m.connections)
 	}
 	if request.Query.Usage {
-		report.Topics = m.topicUsage(image, names, request.DescribesCluster)
+		report.Topics, report.Since = m.topicUsage(image, names, request.DescribesCluster)
 	}
 	if request.Query.Disks && request.DescribesCluster {
 		report.Disk = m.forecastDisk(image)

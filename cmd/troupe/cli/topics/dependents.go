@@ -5,6 +5,8 @@ import (
 	"context"
 	"slices"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/troupe-mq/troupe/actors/client/adminclient"
 	"github.com/troupe-mq/troupe/actors/monitoring/diagnosis"
 	"github.com/troupe-mq/troupe/actors/monitoring/traffic"
@@ -19,13 +21,19 @@ func loadDependents(
 	report, _ := s.Traffic(ctx, traffic.Query{Topics: names, By: traffic.ByClientAndTopic})
 	clients := report.EntriesByTopic()
 
+	// Without Describe on the cluster, brokers omit the groups that the user may not describe.
+	request := kmsg.NewPtrDescribeClusterRequest()
+	request.IncludeClusterAuthorizedOperations = true
+	cluster, err := request.RequestWith(ctx, s.Seed())
+	isLimited := err != nil || cluster.ClusterAuthorizedOperations&(1<<kmsg.ACLOperationDescribe) == 0
+
 	all := make(map[string]diagnosis.Dependents, len(names))
 	for _, name := range names {
-		all[name] = diagnosis.Dependents{Clients: clients[name], Unread: map[string]int64{}}
+		all[name] = diagnosis.Dependents{Clients: clients[name], Unread: map[string]int64{}, IsLimited: isLimited}
 	}
 
 	if err := addUnread(ctx, s, all, bounds); err != nil {
-		s.Notef("more groups may have unread records: %s", cli.DescribeError(err, ""))
+		s.Notef("more groups may use the topics: %s", cli.DescribeError(err, ""))
 	}
 	return all
 }

@@ -39,7 +39,7 @@ func loadUsage(ctx context.Context, s *cli.Session, names []string, by traffic.G
 	report, complete := s.Traffic(ctx, traffic.Query{Topics: names, Usage: true, By: by})
 	isUnread := func(u traffic.TopicUsage) bool { return u.LastRead.IsZero() }
 	if s.IsText() && slices.ContainsFunc(report.Topics, isUnread) {
-		s.Notef("reads are known since %s, when a node last started", cli.FormatCell(report.Since))
+		s.Notef("reads are known since %s", cli.FormatCell(report.Since))
 	}
 	return topicUsage{Report: report, complete: complete}
 }
