@@ -3,6 +3,7 @@
 //
 //   - cgroup: the memory and CPU limits of the process.
 //   - inflight, latency, logqueue, logthrottle and tracing: instruments that any component can use.
+//   - rate: the rate of a counter that advances in steps.
 //   - backlog: the rate and the expected time of catch-ups, rebuilds and moves.
 //   - history, lagtrend and tracebuffer: recent samples, events and spans.
 //   - traffic: the load of each client, the use of each topic, and disk forecasts.

@@ -188,7 +188,7 @@ func testShareGroups(s shell) {
 	s.checkCommands(
 		expect{line: "group reset crew2 --to-group crew --yes", out: "bills 0 - 1"},
 		expect{line: "group offset-delete crew2 -t bills --yes", out: "bills-0 deleted"},
-		expect{line: "top --iterations 1 --interval 200ms", out: "crew 3 0"},
+		expect{line: "top --iterations 1 --interval 200ms", out: "crew 3 - -"},
 		expect{line: "group list --state Empty --type share", out: "crew Empty share share"},
 		expect{line: "group delete crew --dry-run", out: "crew would be deleted"},
 		expect{line: "group offset-delete crew -t bills --yes", out: "bills deleted"},

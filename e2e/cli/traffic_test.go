@@ -86,7 +86,7 @@ func TestTrafficNamesClientsOfAllNodes(t *testing.T) {
 	t.Run("waiting consumer without a group", func(t *testing.T) {
 		s := s.withTest(t)
 		s.client(kgo.ClientID("tail"), kgo.ConsumeTopics("unused"), kgo.ConsumeResetOffset(kgo.NewOffset().AtEnd()))
-		s.awaitOutput(expect{line: "topic describe unused --section readers", out: "User:ANONYMOUS tail 0B 0 0B"})
+		s.awaitMatch("topic describe unused --section readers", `User:ANONYMOUS +tail +(- +-|0B +0) +0B`)
 	})
 
 	t.Run("node down", func(t *testing.T) {

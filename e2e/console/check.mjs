@@ -4,6 +4,7 @@
 // display mode per page.
 import { readFileSync } from 'node:fs'
 import { adminForms, charts, deleteRecords, events, logout } from './admin.mjs'
+import { clientTraffic } from './clients.mjs'
 import { alice, attack, unsafeInteger, fill, maxInt64, hostile, large, shown, start } from './cluster.mjs'
 import { editedPreviews, partialRedrive, repeatedClicks } from './forms.mjs'
 import { reportFailure, seen, Tab, unvisited } from './page-checks.mjs'
@@ -320,9 +321,9 @@ async function deadNode(open, cluster) {
 // The open transaction expires after 15 minutes, so it is checked first. Mutating scenarios run
 // last.
 const scenarios = [transactions, links, attacks, largeValue, farOffsets, secondPage, limited, anonymous, wrongPassword,
-  search, searchDuringOutage, withoutScripts, liveTail, forms, reset, redrive, redriveAll, backups, mirrors, throttled, adminForms, logout, charts, schemas,
+  search, searchDuringOutage, withoutScripts, liveTail, forms, reset, redrive, redriveAll, backups, mirrors, throttled, clientTraffic, adminForms, logout, charts, schemas,
   behindProxy, deleteRecords, repeatedClicks, editedPreviews, partialRedrive, traces, deadNode, traceOfDeadNode, events]
-const shortScenarios = [everyPage, search, attacks, largeValue, limited, anonymous, backups, mirrors, schemas, traces, behindProxy,
+const shortScenarios = [everyPage, search, attacks, largeValue, limited, anonymous, backups, mirrors, schemas, traces, behindProxy, clientTraffic,
   repeatedClicks, editedPreviews, partialRedrive]
 
 async function runScenario(scenario, browser, cluster) {

@@ -5,6 +5,8 @@ import (
 	"net"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/troupe-mq/troupe/actors/monitoring/inflight"
 	"github.com/troupe-mq/troupe/actors/monitoring/latency"
 )
@@ -22,6 +24,7 @@ func (p *Pending) Throttle(hold, mute time.Duration) {
 
 	mute = min(mute, maxThrottleTime)
 	p.throttle = max(p.throttle, mute)
+	p.traffic.Throttle(mute, p.key == kmsg.Fetch.Int16() || p.key == kmsg.ShareFetch.Int16())
 	if p.conn != nil {
 		p.conn.mute(now.Add(mute))
 	}

@@ -3,6 +3,7 @@ package diagnosis
 import (
 	"time"
 
+	"github.com/troupe-mq/troupe/actors/monitoring/rate"
 	"github.com/troupe-mq/troupe/protocol/shell"
 )
 
@@ -41,7 +42,7 @@ func commitIndexes(all []total) (indexes []int) {
 	return indexes
 }
 
-// trend holds the rates of a set of partitions, in offsets per second.
+// trend holds the rates of a set of partitions, in offsets per second or rate.Unknown.
 type trend struct {
 	partitions         []PartitionOffsets
 	consumed, produced float64
@@ -50,8 +51,8 @@ type trend struct {
 func (t trend) plus(u trend) trend {
 	return trend{
 		partitions: append(t.partitions, u.partitions...),
-		consumed:   t.consumed + u.consumed,
-		produced:   t.produced + u.produced,
+		consumed:   rate.Sum(t.consumed, u.consumed),
+		produced:   rate.Sum(t.produced, u.produced),
 	}
 }
 
@@ -65,12 +66,15 @@ func measureTrend(samples []Sample, partitions []PartitionOffsets) (Code, trend)
 		return Inconclusive, trend{}
 	}
 
-	first, last := commits[0], commits[len(commits)-1]
-	seconds := all[last].time.Sub(all[first].time).Seconds()
-	consumed := all[last].position - all[first].position
-	produced := all[last].end - all[first].end
-	t := trend{partitions: partitions, consumed: float64(consumed) / seconds, produced: float64(produced) / seconds}
+	var positions, ends rate.Meter
+	for _, sum := range all {
+		positions.Observe(sum.time, sum.position)
+		ends.Observe(sum.time, sum.end)
+	}
+	t := trend{partitions: partitions, consumed: positions.PerSecond(), produced: ends.PerSecond()}
 
+	first, last := commits[0], commits[len(commits)-1]
+	consumed := all[last].position - all[first].position
 	maxProduced := all[last].end - all[first-1].end
 	minProduced := all[last-1].end - all[first].end
 	switch {
@@ -96,8 +100,12 @@ func (g Group) describeTrend(code Code, t trend) (f Finding) {
 		return g.needsMoreSamples()
 	}
 
-	f = f.withEvidence("the group commits %.0f offsets/s and producers write %.0f offsets/s in %s",
-		t.consumed, t.produced, List(t.partitions))
+	if rate.Sum(t.consumed, t.produced) == rate.Unknown {
+		f = f.withEvidence("the rates of %s need more commits or batches", List(t.partitions))
+	} else {
+		f = f.withEvidence("the group commits %.0f offsets/s and producers write %.0f offsets/s in %s",
+			t.consumed, t.produced, List(t.partitions))
+	}
 
 	switch {
 	case code == CatchingUp:
@@ -105,9 +113,10 @@ func (g Group) describeTrend(code Code, t trend) (f Finding) {
 		for _, p := range t.partitions {
 			lag += p.Lag
 		}
-		const maxSeconds = 1e9 // fits in a Duration
-		seconds := min(float64(lag)/(t.consumed-t.produced), maxSeconds)
-		return f.withEvidence("estimated catch-up time: %s", time.Duration(seconds)*time.Second)
+		if left := rate.CatchUpTime(lag, t.consumed, t.produced); left != rate.Unknown {
+			f = f.withEvidence("estimated catch-up time: %s", left)
+		}
+		return f
 	case g.Members < len(g.Partitions):
 		return f.withRemedy("start more consumers: the group has %d for %s",
 			g.Members, Count(len(g.Partitions), "partition"))

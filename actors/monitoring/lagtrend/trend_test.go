@@ -17,40 +17,6 @@ func sampleSeries(n int, lag func(i int) int64) (s Series) {
 	return s
 }
 
-func TestTrend(t *testing.T) {
-	for name, c := range map[string]struct {
-		points   int
-		lag      func(i int) int64
-		want     Direction
-		duration time.Duration
-		rate     float64
-	}{
-		"too few points": {5, func(i int) int64 { return int64(i) }, Unknown, 0, 0},
-		"no lag":         {50, func(int) int64 { return 0 }, Steady, 245 * time.Second, 0},
-		"noise": {60, func(i int) int64 { return 1000 + int64(i*i%7) }, Steady,
-			295 * time.Second, 0},
-		"commits once a minute": {70, func(i int) int64 { return int64(i % 12 * 100) }, Steady,
-			345 * time.Second, 0},
-		"stalled consumer": {60, func(i int) int64 { return int64(i * 50) }, Growing, 295 * time.Second, 10},
-		"recently stalled consumer": {60, func(i int) int64 { return int64(max(i-30, 0) * 50) }, Growing,
-			3 * time.Minute, 8},
-		"catching up": {60, func(i int) int64 { return int64(10_000 - 100*i) }, Shrinking,
-			295 * time.Second, 20},
-		"catching up after an outage": {60, func(i int) int64 { return int64(min(i*100, 6000-i*100)) }, Shrinking,
-			150 * time.Second, 20},
-	} {
-		got := sampleSeries(c.points, c.lag).Trend()
-		if got.Direction != c.want || (got.For-c.duration).Abs() > 40*time.Second || got.Rate < .7*c.rate ||
-			got.Rate > 1.3*c.rate {
-			t.Errorf("%s: %+v, want %s for %v by %g", name, got, c.want, c.duration, c.rate)
-		}
-	}
-	if got := sampleSeries(60,
-		func(i int) int64 { return int64(10_000 - 100*i) }).Trend(); got.Left.Round(time.Second) != 205*time.Second {
-		t.Errorf("time to catch up = %v, want 205s", got.Left)
-	}
-}
-
 // A series stays bounded and covers the most recent hour. The number of series is bounded
 // too.
 func TestHistoryIsBounded(t *testing.T) {

@@ -3,6 +3,8 @@ package traffic
 import (
 	"sync/atomic"
 	"time"
+
+	"github.com/troupe-mq/troupe/actors/monitoring/rate"
 )
 
 // Counts holds totals or rates per second. Bytes are those of record batches, as sent.
@@ -16,23 +18,18 @@ type Counts[N int64 | float64] struct {
 	ThrottleMS N `json:"ThrottleMS,omitempty"` // throttle time that quotas imposed
 }
 
-// addScaled adds from, multiplied by factor, to the counts in to.
-func addScaled[To, From int64 | float64](to *Counts[To], from Counts[From], factor To) {
-	to.BytesIn += To(from.BytesIn) * factor
-	to.BytesOut += To(from.BytesOut) * factor
-	to.RecordsIn += To(from.RecordsIn) * factor
-	to.RecordsOut += To(from.RecordsOut) * factor
-	to.Requests += To(from.Requests) * factor
-	to.Errors += To(from.Errors) * factor
-	to.ThrottleMS += To(from.ThrottleMS) * factor
+// numCounts is the number of fields of Counts.
+const numCounts = 7
+
+func (c *Counts[N]) fields() [numCounts]*N {
+	return [...]*N{&c.BytesIn, &c.BytesOut, &c.RecordsIn, &c.RecordsOut, &c.Requests, &c.Errors, &c.ThrottleMS}
 }
 
-func (c *Counts[N]) add(other Counts[N]) { addScaled(c, other, 1) }
-
-func (c *Counts[N]) since(earlier Counts[N]) Counts[N] {
-	delta := *c
-	addScaled(&delta, earlier, -1)
-	return delta
+func (c *Counts[N]) add(other Counts[N]) {
+	from := other.fields()
+	for i, to := range c.fields() {
+		*to += *from[i]
+	}
 }
 
 // requestWeight is the weight of a request in bytes, so that a client without records has a rank.
@@ -53,9 +50,12 @@ type Row struct {
 
 	// Guarded by Table.mu.
 	total                            Counts[int64]
-	windowStart, nextWindowStart     Counts[int64] // total at the table's times of the same names
+	meters                           [numCounts]*rate.Meter // in the order of Counts.fields; nil until the count is positive
+	created, collected               time.Time
 	lastWrite, lastFetch, lastActive time.Time
 }
+
+func (r *Row) start(now time.Time) { r.created, r.collected, r.lastActive = now, now, now }
 
 // current returns the row that counts on behalf of r.
 func (r *Row) current() *Row {
@@ -108,14 +108,17 @@ func (r *Row) AddRequest(failed bool, throttle time.Duration) {
 	}
 }
 
-// collectLocked moves the new counts to the total, dates them, and returns them.
-func (r *Row) collectLocked(now time.Time) Counts[int64] {
+// collectLocked moves the new counts to the total, dates them, and returns them. c is the row's
+// client.
+func (r *Row) collectLocked(now time.Time, c *Client) Counts[int64] {
 	delta := Counts[int64]{
 		BytesIn: r.bytesIn.Swap(0), BytesOut: r.bytesOut.Swap(0),
 		RecordsIn: r.recordsIn.Swap(0), RecordsOut: r.recordsOut.Swap(0),
 		Requests: r.requests.Swap(0), Errors: r.errors.Swap(0), ThrottleMS: r.throttleMS.Swap(0),
 	}
 	r.total.add(delta)
+	r.meterLocked(delta, c.paidUntil(now))
+	r.collected = now
 
 	if delta != (Counts[int64]{}) {
 		r.lastActive = now
@@ -129,11 +132,40 @@ func (r *Row) collectLocked(now time.Time) Counts[int64] {
 	return delta
 }
 
-// absorbLocked adds the collected traffic of other to r.
-func (r *Row) absorbLocked(other *Row) {
+// meterLocked adds counts to the meters, each at its time in Unix milliseconds.
+func (r *Row) meterLocked(delta, at Counts[int64]) {
+	times := at.fields()
+	for i, n := range delta.fields() {
+		if r.meters[i] == nil && *n > 0 {
+			r.meters[i] = &rate.Meter{}
+			r.meters[i].Start(r.collected)
+		}
+		if m := r.meters[i]; m != nil {
+			m.Add(time.UnixMilli(*times[i]), *n)
+		}
+	}
+}
+
+// ratesLocked returns the row's share of its entry's rates.
+func (r *Row) ratesLocked() (rates Counts[float64]) {
+	for i, perSecond := range rates.fields() {
+		if m := r.meters[i]; m != nil {
+			*perSecond = m.Share()
+		}
+	}
+	return rates
+}
+
+// absorbLocked adds the collected traffic of other to r. Only its recent part adds to the rates.
+func (r *Row) absorbLocked(other *Row, at Counts[int64]) {
 	r.total.add(other.total)
-	r.windowStart.add(other.windowStart)
-	r.nextWindowStart.add(other.nextWindowStart)
+
+	var recent Counts[int64]
+	rates := other.ratesLocked()
+	for i, n := range recent.fields() {
+		*n = int64(*rates.fields()[i] * rate.Window.Seconds())
+	}
+	r.meterLocked(recent, at)
 
 	r.lastWrite = latest(r.lastWrite, other.lastWrite)
 	r.lastFetch = latest(r.lastFetch, other.lastFetch)

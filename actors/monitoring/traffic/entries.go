@@ -20,8 +20,10 @@ type Key struct {
 // Entry is the traffic of a client, principal or topic that was active within ActiveWindow.
 type Entry struct {
 	Key
-	Rate  Counts[float64] `json:"Rate"`  // per second; see TickInterval
-	Total Counts[int64]   `json:"Total"` // since it became active
+	Rate  Counts[float64] `json:"Rate"`  // per second; display Rates instead
+	Total Counts[int64]   `json:"Total"` // since it became active, or its node started
+	// Measuring is set if the entry is younger than rate.Window, so that Rate is only a lower bound.
+	Measuring bool `json:"Measuring,omitempty"`
 
 	// These times are zero unless they are within ActiveWindow. A fetch without records is a read.
 	LastWrite time.Time `json:"LastWrite,omitzero"`
@@ -31,6 +33,25 @@ type Entry struct {
 	Connections int      `json:"Connections,omitempty"`
 	Software    []string `json:"Software,omitempty"`
 	Mechanisms  []string `json:"Mechanisms,omitempty"`
+}
+
+// Rates returns the rates per second, which are Unknown while the entry is measured.
+func (e Entry) Rates() Counts[float64] {
+	if e.Measuring {
+		for _, perSecond := range e.Rate.fields() {
+			*perSecond = Unknown
+		}
+	}
+	return e.Rate
+}
+
+// idleRequestRate is the number of requests per second that polling and heartbeats can explain.
+const idleRequestRate = 20
+
+// load orders entries by their current traffic. It is 0 for a client that is only connected.
+func (e Entry) load() float64 {
+	e.Rate.Requests = max(e.Rate.Requests-idleRequestRate, 0)
+	return e.Rate.weight()
 }
 
 // IsWriter reports whether the entry has recently produced records.
@@ -45,6 +66,7 @@ const maxVariants = 4
 func (e *Entry) add(other Entry) {
 	e.Rate.add(other.Rate)
 	e.Total.add(other.Total)
+	e.Measuring = e.Measuring && other.Measuring
 	e.LastWrite = latest(e.LastWrite, other.LastWrite)
 	e.LastRead = latest(e.LastRead, other.LastRead)
 
@@ -67,7 +89,7 @@ type entrySums map[Key]*Entry
 
 func (s entrySums) add(e Entry) {
 	if s[e.Key] == nil {
-		s[e.Key] = &Entry{Key: e.Key}
+		s[e.Key] = &Entry{Key: e.Key, Measuring: true}
 	}
 	s[e.Key].add(e)
 }
@@ -95,10 +117,11 @@ func (s entrySums) sorted() []Entry {
 	}
 
 	slices.SortFunc(all, func(a, b Entry) int {
-		if c := cmp.Compare(b.Rate.weight(), a.Rate.weight()); c != 0 {
+		if c := cmp.Compare(b.load(), a.load()); c != 0 {
 			return c
 		}
-		return cmp.Or(cmp.Compare(b.Total.weight(), a.Total.weight()), strings.Compare(a.Principal, b.Principal),
+		return cmp.Or(cmp.Compare(b.Total.BytesIn+b.Total.BytesOut, a.Total.BytesIn+a.Total.BytesOut),
+			cmp.Compare(b.Total.Requests, a.Total.Requests), strings.Compare(a.Principal, b.Principal),
 			strings.Compare(a.ClientID, b.ClientID), strings.Compare(a.Topic, b.Topic))
 	})
 	return all
@@ -121,7 +144,8 @@ func (r Request) AddConnections(entries []Entry, connections iter.Seq[Connection
 	for c := range connections {
 		key := Key{Principal: protocol.SanitizeLabel(c.Principal), ClientID: c.ClientID}
 		if e := byKey[r.Query.By.group(key)]; e != nil && r.reveals(key.Principal) {
-			e.add(Entry{Connections: 1, Software: []string{c.Software}, Mechanisms: []string{c.Mechanism}})
+			e.Connections++
+			e.Software, e.Mechanisms = addVariants(e.Software, c.Software), addVariants(e.Mechanisms, c.Mechanism)
 		}
 	}
 }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"math"
 	"slices"
-	"time"
 )
 
 // Special values of sizes and durations.
@@ -12,41 +11,6 @@ const (
 	Unknown   = -1
 	Unlimited = math.MaxInt64
 )
-
-const (
-	// minRateWindow is the measurement that a projection requires.
-	minRateWindow = time.Minute
-	// rateMarkInterval makes a write rate cover the last 30 to 60 minutes.
-	rateMarkInterval = 30 * time.Minute
-)
-
-// WriteRate measures the write rate of a log. The zero value has no measurement.
-type WriteRate struct{ start, next writeMark }
-
-type writeMark struct {
-	at      time.Time
-	written int64
-}
-
-// Observe records the total number of bytes that were written to the log.
-func (w *WriteRate) Observe(now time.Time, written int64) {
-	mark := writeMark{at: now, written: written}
-	switch {
-	case w.start.at.IsZero() || written < w.next.written:
-		w.start, w.next = mark, mark
-	case now.Sub(w.next.at) >= rateMarkInterval:
-		w.start, w.next = w.next, mark
-	}
-}
-
-// PerSecond returns the rate in bytes per second, or Unknown if the measurement is too short.
-func (w *WriteRate) PerSecond(now time.Time, written int64) float64 {
-	elapsed := now.Sub(w.start.at)
-	if w.start.at.IsZero() || elapsed < minRateWindow {
-		return Unknown
-	}
-	return float64(max(written-w.start.written, 0)) / elapsed.Seconds()
-}
 
 // Growth describes the size of a replica's local log.
 type Growth struct {

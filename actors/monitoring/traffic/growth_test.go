@@ -1,28 +1,6 @@
 package traffic
 
-import (
-	"testing"
-	"time"
-)
-
-func TestWriteRateCoversRecentWindow(t *testing.T) {
-	var rate WriteRate
-	now, written := time.Unix(1e9, 0), int64(1e12)
-	rate.Observe(now, written)
-	if got := rate.PerSecond(now.Add(time.Second), written+1); got != Unknown {
-		t.Errorf("got %g after one second, want Unknown", got)
-	}
-
-	for _, perSecond := range []int64{1000, 10} {
-		for range 61 {
-			now, written = now.Add(time.Minute), written+60*perSecond
-			rate.Observe(now, written)
-		}
-		if got := rate.PerSecond(now, written); got != float64(perSecond) {
-			t.Errorf("got %g, want %d", got, perSecond)
-		}
-	}
-}
+import "testing"
 
 func TestFullBytes(t *testing.T) {
 	for name, c := range map[string]struct {

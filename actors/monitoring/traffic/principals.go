@@ -43,7 +43,7 @@ func (s principalSeries) add(principal string, delta Counts[int64]) {
 
 // retainHeaviest gives the series of light principals to principals with more than twice their
 // recent weight. The margin prevents similar principals from creating new series at every tick.
-func (s principalSeries) retainHeaviest(weights map[string]int64) {
+func (s principalSeries) retainHeaviest(weights map[string]float64) {
 	byWeight := func(a, b string) int { return cmp.Or(cmp.Compare(weights[a], weights[b]), strings.Compare(a, b)) }
 	lightest := slices.DeleteFunc(slices.SortedFunc(maps.Keys(s), byWeight), func(p string) bool { return p == Others })
 

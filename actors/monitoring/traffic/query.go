@@ -28,7 +28,7 @@ type Query struct {
 	Topics []string `json:"Topics,omitempty"` // empty for all topics and the requests without a topic
 
 	By    Grouping `json:"By,omitempty"`    // empty for no entries
-	Find  string   `json:"Find,omitempty"`  // part of the principal or client ID
+	Find  string   `json:"Find,omitempty"`  // part of the principal or client ID, in any case
 	Limit int      `json:"Limit,omitempty"` // entries besides Others; 0 or too many selects MaxEntries
 
 	Usage bool `json:"Usage,omitempty"` // fills Report.Topics
@@ -93,7 +93,7 @@ type Request struct {
 	OnlyTopics bool `json:"OnlyTopics"`
 
 	Principal string `json:"Principal"` // of the caller
-	// DescribesCluster permits sizes, disks, and the names and requests of all principals.
+	// DescribesCluster permits sizes, disks, and the names and total traffic of all principals.
 	DescribesCluster bool `json:"DescribesCluster"`
 }
 
@@ -102,10 +102,14 @@ func (r Request) reveals(principal string) bool {
 	return r.DescribesCluster || principal == protocol.SanitizeLabel(r.Principal)
 }
 
-// selects reports whether a row is requested. Its topic, if any, must be one of r.Topics.
+// selects reports whether a row is requested.
 func (r Request) selects(k Key) bool {
-	if k.Topic == "" && (r.OnlyTopics || !r.reveals(k.Principal)) {
+	isHiddenTopic := k.Topic == Others && (r.OnlyTopics || !r.DescribesCluster)
+	isHiddenRequest := k.Topic == "" && (r.OnlyTopics || !r.reveals(k.Principal))
+	if isHiddenTopic || isHiddenRequest {
 		return false
 	}
-	return strings.Contains(k.Principal, r.Query.Find) || strings.Contains(k.ClientID, r.Query.Find)
+
+	find := strings.ToLower(r.Query.Find)
+	return strings.Contains(strings.ToLower(k.Principal), find) || strings.Contains(strings.ToLower(k.ClientID), find)
 }

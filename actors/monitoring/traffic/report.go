@@ -3,6 +3,7 @@ package traffic
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -15,6 +16,8 @@ type NodeReport struct {
 	Entries []Entry     `json:"Entries,omitempty"`
 	Topics  []NodeTopic `json:"Topics,omitempty"`
 	Disk    *Disk       `json:"Disk,omitempty"`
+
+	Started time.Time `json:"Started,omitzero"` // of the node, and thus of its totals
 }
 
 // NodeTopic is the usage of a topic on one node.
@@ -25,6 +28,8 @@ type NodeTopic struct {
 	// LastGrowth is the latest arrival time in the partitions that the node leads; see lag.Arrivals.
 	LastGrowth time.Time     `json:"LastGrowth,omitzero"`
 	Replicas   []ReplicaSize `json:"Replicas,omitempty"`
+	// Rates holds the known offsets per second of the partitions that the node leads.
+	Rates map[int32]float64 `json:"Rates,omitempty"`
 }
 
 // ReplicaSize is the size of a replica's local log.
@@ -40,6 +45,8 @@ type Report struct {
 	Missing []int32 `json:"Missing,omitempty"`
 	// Since is the latest NodeReport.Since. Earlier reads and writes may be unknown.
 	Since time.Time `json:"Since"`
+	// Started is the latest start of a reporting node. Totals omit a node's earlier traffic.
+	Started time.Time `json:"Started,omitzero"`
 
 	Entries []Entry      `json:"Entries,omitempty"` // heaviest first, and Others last
 	Topics  []TopicUsage `json:"Topics,omitempty"`  // sorted by name
@@ -57,6 +64,16 @@ type TopicUsage struct {
 	LastRead  time.Time `json:"LastRead,omitzero"`
 	// LastGrowth is an upper bound of an unknown LastWrite. It is zero if the topic never had a record.
 	LastGrowth time.Time `json:"LastGrowth,omitzero"`
+
+	Rates map[int32]float64 `json:"Rates,omitempty"` // see Rate
+}
+
+// Rate returns the offsets per second that are written to a partition, or Unknown.
+func (u TopicUsage) Rate(partition int32) float64 {
+	if perSecond, ok := u.Rates[partition]; ok {
+		return perSecond
+	}
+	return Unknown
 }
 
 // Merge combines the nodes' reports. partitions returns the number of partitions of a topic.
@@ -66,6 +83,7 @@ func (r Request) Merge(reports []NodeReport, missing []int32, partitions func(to
 	topics := map[string][]NodeTopic{}
 	for _, n := range reports {
 		merged.Since = latest(merged.Since, n.Since)
+		merged.Started = latest(merged.Started, n.Started)
 		for _, e := range n.Entries {
 			entries.add(e)
 		}
@@ -91,12 +109,13 @@ func (r Request) Merge(reports []NodeReport, missing []int32, partitions func(to
 const lastWritePrecision = 2 * time.Minute
 
 func mergeTopic(name string, partitions int, reports []NodeTopic) TopicUsage {
-	usage := TopicUsage{Topic: name}
+	usage := TopicUsage{Topic: name, Rates: map[int32]float64{}}
 	sizes := slices.Repeat([]ReplicaSize{{Bytes: Unknown, FullBytes: Unknown}}, partitions)
 	for _, t := range reports {
 		usage.LastWrite = latest(usage.LastWrite, t.LastWrite)
 		usage.LastRead = latest(usage.LastRead, t.LastRead)
 		usage.LastGrowth = latest(usage.LastGrowth, t.LastGrowth)
+		maps.Copy(usage.Rates, t.Rates)
 
 		for _, replica := range t.Replicas {
 			if p := int(replica.Partition); p < partitions { // The peer's metadata can be newer.

@@ -7,19 +7,20 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
+	"github.com/troupe-mq/troupe/actors/monitoring/rate"
 	"github.com/troupe-mq/troupe/protocol"
 )
 
 const (
-	// TickInterval is the interval at which the owner of a Table must call Tick. Rates cover the last
-	// one to two intervals.
+	// TickInterval is the interval at which the owner of a Table must call Tick.
 	TickInterval = 10 * time.Second
 	// ActiveWindow is the time for which a client counts as active after its last request.
 	ActiveWindow = 10 * time.Minute
-	// Others replaces the principal and the client ID in the sum of the lightest clients. It is not a
-	// valid principal.
+	// Others replaces the principal and the client ID in the sum of the lightest clients, and the
+	// name of hidden or deleted topics. It is not a valid principal or topic.
 	Others = "(others)"
 )
 
@@ -41,9 +42,7 @@ type Table struct {
 	topics  map[TopicID]Activity // outlives the rows
 	since   time.Time            // start of topics
 
-	windowStart     time.Time // rates cover the time since then
-	nextWindowStart time.Time // of the last tick
-	principals      principalSeries
+	principals principalSeries
 }
 
 type clientKey struct{ principal, id string }
@@ -54,6 +53,9 @@ type Client struct {
 	key   clientKey
 	own   Row // requests without a topic
 
+	// The ends of the latest throttles of fetches and of other requests, in Unix milliseconds.
+	fetchMutedUntil, mutedUntil atomic.Int64
+
 	mu     sync.RWMutex // a writer must also hold table.mu, which therefore suffices for reading
 	topics map[TopicID]*Row
 }
@@ -61,12 +63,12 @@ type Client struct {
 // NewTable returns a table with at most maxRows rows, plus one for each topic. maxRows must be at
 // least 2.
 func NewTable(maxRows int, now func() time.Time) *Table {
-	start := now()
 	t := &Table{
 		now: now, maxRows: maxRows, clients: map[clientKey]*Client{}, topics: map[TopicID]Activity{},
-		since: start, windowStart: start, nextWindowStart: start, principals: newPrincipalSeries(),
+		since: now(), principals: newPrincipalSeries(),
 	}
 	t.others = &Client{table: t, key: clientKey{principal: Others, id: Others}}
+	t.others.own.start(now())
 	return t
 }
 
@@ -86,7 +88,7 @@ func (t *Table) clientLocked(key clientKey) *Client {
 	if c == nil {
 		key.id = strings.Clone(key.id) // It could retain the memory of its request.
 		c = &Client{table: t, key: key}
-		c.own.lastActive = t.now()
+		c.own.start(t.now())
 		t.clients[key] = c
 		t.rows++
 	}
@@ -99,6 +101,29 @@ func (c *Client) Serves(id string) bool {
 		return false
 	}
 	return id == c.key.id || protocol.SanitizeLabel(id) == c.key.id
+}
+
+// Throttle records that a quota mutes the client after a request. It does nothing if c is nil.
+func (c *Client) Throttle(mute time.Duration, isFetch bool) {
+	if c == nil || mute <= 0 {
+		return
+	}
+
+	until := &c.mutedUntil
+	if isFetch {
+		until = &c.fetchMutedUntil
+	}
+	until.Store(max(until.Load(), c.table.now().Add(mute).UnixMilli()))
+}
+
+// paidUntil returns the time of each count in Unix milliseconds. Throttled traffic is dated at the
+// end of its throttle. Otherwise, a client would appear to exceed its quota, and then to be idle.
+func (c *Client) paidUntil(now time.Time) Counts[int64] {
+	ms := now.UnixMilli()
+	in, out := max(ms, c.mutedUntil.Load()), max(ms, c.fetchMutedUntil.Load())
+	return Counts[int64]{
+		BytesIn: in, RecordsIn: in, BytesOut: out, RecordsOut: out, Requests: ms, Errors: ms, ThrottleMS: max(in, out),
+	}
 }
 
 // Row returns the client's row for a topic. It returns nil if c is nil.
@@ -138,7 +163,8 @@ func (c *Client) rowLocked(topic TopicID) *Row {
 	if c.topics == nil {
 		c.topics = map[TopicID]*Row{}
 	}
-	r := &Row{lastActive: c.table.now()}
+	r := &Row{}
+	r.start(c.table.now())
 	c.topics[topic] = r
 	if c != c.table.others {
 		c.table.rows++
@@ -178,7 +204,7 @@ func (t *Table) allRowsLocked() iter.Seq[tableRow] {
 func (t *Table) collectLocked() (now time.Time) {
 	now = t.now()
 	for r := range t.allRowsLocked() {
-		t.principals.add(r.client.key.principal, r.collectLocked(now))
+		t.principals.add(r.client.key.principal, r.collectLocked(now, r.client))
 
 		if r.topic != (TopicID{}) && r.lastActive.Equal(now) {
 			t.addActivityLocked(Activity{Topic: r.topic, LastWrite: r.lastWrite, LastRead: r.lastFetch}, now)
@@ -192,7 +218,7 @@ func (t *Table) evictIfFullLocked() {
 	if t.rows+2 <= t.maxRows {
 		return
 	}
-	t.collectLocked()
+	now := t.collectLocked()
 
 	// A client's own row outweighs all of its topics, so it is evicted after them.
 	type candidate struct {
@@ -212,7 +238,7 @@ func (t *Table) evictIfFullLocked() {
 
 	for _, r := range all[:(len(all)+1)/2] {
 		sum := t.others.rowLocked(r.topic)
-		sum.absorbLocked(r.Row)
+		sum.absorbLocked(r.Row, t.others.paidUntil(now))
 		t.removeLocked(r.tableRow, sum)
 	}
 }
@@ -237,18 +263,17 @@ func (t *Table) removeLocked(r tableRow, successor *Row) {
 	}
 }
 
-// Tick advances the window of the rates, and removes inactive clients and deleted topics.
+// Tick samples the rates, and removes inactive clients and deleted topics.
 func (t *Table) Tick(exists func(TopicID) bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	now := t.collectLocked()
 
-	weights := map[string]int64{}
+	weights := map[string]float64{}
 	var expired []tableRow
 	for r := range t.allRowsLocked() {
-		recent := r.total.since(r.windowStart)
-		weights[r.client.key.principal] += recent.weight()
-		r.windowStart, r.nextWindowStart = r.nextWindowStart, r.total
+		rates := r.ratesLocked()
+		weights[r.client.key.principal] += rates.weight()
 
 		isRemovable := r.topic != (TopicID{}) || (r.client != t.others && len(r.client.topics) == 0)
 		if isRemovable && now.Sub(r.lastActive) > ActiveWindow {
@@ -259,7 +284,6 @@ func (t *Table) Tick(exists func(TopicID) bool) {
 	for _, r := range expired {
 		t.removeLocked(r, &t.others.own)
 	}
-	t.windowStart, t.nextWindowStart = t.nextWindowStart, now
 	t.principals.retainHeaviest(weights)
 	maps.DeleteFunc(t.topics, func(id TopicID, _ Activity) bool { return !exists(id) })
 }
@@ -271,7 +295,6 @@ func (t *Table) Entries(request Request, topics map[TopicID]string) []Entry {
 	defer t.mu.Unlock()
 	now := t.collectLocked()
 
-	perSecond := 1 / max(now.Sub(t.windowStart).Seconds(), 1)
 	ifRecent := func(at time.Time) time.Time {
 		if now.Sub(at) > ActiveWindow {
 			return time.Time{}
@@ -286,14 +309,17 @@ func (t *Table) Entries(request Request, topics map[TopicID]string) []Entry {
 			key.Principal, key.ClientID = Others, Others
 		}
 
-		isHiddenTopic := r.topic != (TopicID{}) && key.Topic == ""
+		if r.topic != (TopicID{}) && key.Topic == "" {
+			key.Topic = Others
+		}
+
 		isEmpty := r.total == (Counts[int64]{}) && r.lastFetch.IsZero()
-		if isHiddenTopic || isEmpty || ifRecent(r.lastActive).IsZero() || !request.selects(key) {
+		if isEmpty || ifRecent(r.lastActive).IsZero() || !request.selects(key) {
 			continue
 		}
 
-		e := Entry{Key: request.Query.By.group(key), Total: r.total}
-		addScaled(&e.Rate, r.total.since(r.windowStart), perSecond)
+		e := Entry{Key: request.Query.By.group(key), Rate: r.ratesLocked(), Total: r.total}
+		e.Measuring = r.client.paidUntil(now).ThrottleMS-r.created.UnixMilli() < rate.Window.Milliseconds()
 		if key.Topic != "" {
 			e.LastWrite, e.LastRead = ifRecent(r.lastWrite), ifRecent(r.lastFetch)
 		}

@@ -52,17 +52,81 @@ func totalOf(entries []Entry) (sum Counts[int64]) {
 func TestRatesFollowRecentTraffic(t *testing.T) {
 	table := newTestTable(100)
 	table.produce("User:burst", "a", orders, 1e9)
-	for range 3 {
+	for range 4 {
 		table.produce("User:steady", "b", orders, 5000)
 		table.tick()
 	}
 
 	got := table.rank(Query{By: ByClient})
-	if e := got[0]; len(got) != 2 || e.Principal != "User:steady" || e.Rate.BytesIn != 500 || e.Total.BytesIn != 15000 {
-		t.Fatalf("got %+v, want User:steady first with 500 of 15000 bytes per second", got)
+	if e := got[0]; len(got) != 2 || e.Principal != "User:steady" || e.Rate.BytesIn != 500 || e.Total.BytesIn != 20000 {
+		t.Fatalf("got %+v, want User:steady first with 500 of 20000 bytes per second", got)
 	}
 	if got[1].Rate.BytesIn != 0 || got[1].Total.BytesIn != 1e9 || !got[1].IsWriter() || got[1].IsReader() {
 		t.Errorf("got %+v, want a writer with a total and no rate", got[1])
+	}
+}
+
+func TestRatesOfNewClientAreUnknown(t *testing.T) {
+	table := newTestTable(100)
+	for _, want := range []float64{Unknown, 500, 500} {
+		table.produce("User:a", "a", orders, 5000)
+		table.tick()
+		if got := table.rank(Query{By: ByClient})[0].Rates().BytesIn; got != want {
+			t.Errorf("got %g bytes per second, want %g", got, want)
+		}
+	}
+}
+
+func TestThrottledClientHasItsAverageRate(t *testing.T) {
+	table := newTestTable(100)
+	for range 3 {
+		client := table.Client("User:a", "a")
+		client.Row(orders).AddProduced(1_000_000, 1)
+		client.Throttle(50*time.Second, false)
+		client.Row(orders).AddRequest(false, 50*time.Second)
+
+		for i := range 5 {
+			if got := table.rank(Query{By: ByClient})[0].Rates(); got.BytesIn != 20_000 || got.ThrottleMS != 1000 {
+				t.Fatalf("after %d ticks: got %+v, want 20,000 bytes and 1,000 ms per second", i, got)
+			}
+			table.tick()
+		}
+	}
+}
+
+func TestStoppedWriterRanksAboveIdleConnection(t *testing.T) {
+	table := newTestTable(100)
+	table.produce("User:a", "writer", orders, 1<<20)
+	for range 6 {
+		table.Client("User:a", "console").Row(TopicID{}).AddRequest(false, 0)
+		table.tick()
+	}
+
+	if got := table.rank(Query{By: ByClient}); got[0].ClientID != "writer" || got[0].Rates().BytesIn != 0 {
+		t.Errorf("got %+v, want the stopped writer first", got)
+	}
+	if got := table.rank(Query{By: ByClient, Find: "wRIT"}); len(got) != 1 {
+		t.Errorf("got %+v, want a search that ignores case", got)
+	}
+}
+
+func TestClusterDescriberSeesTotalsWithoutTopicNames(t *testing.T) {
+	table := newTestTable(100)
+	table.produce("User:b", "b", orders, 1)
+	table.produce("User:b", "b", secret, 1000)
+	visible := map[TopicID]string{orders: "orders"}
+
+	for _, by := range Groupings {
+		request := Request{Query: Query{By: by}, DescribesCluster: true}
+		got := table.Entries(request, visible)
+		if totalOf(got).BytesIn != 1001 || (by.HasTopic() && got[0].Topic != Others) {
+			t.Errorf("by %s: got %+v, want 1001 bytes, of which Others has the most", by, got)
+		}
+
+		request.OnlyTopics = true
+		if got := table.Entries(request, visible); totalOf(got).BytesIn != 1 {
+			t.Errorf("by %s: got %+v, want only the requested topic", by, got)
+		}
 	}
 }
 

@@ -19,6 +19,7 @@ type clientsView struct {
 	By        traffic.Grouping
 	Groupings []traffic.Grouping
 	Rows      []traffic.Entry
+	Started   time.Time // see traffic.Report
 	pager
 }
 
@@ -41,6 +42,7 @@ func (c *Console) clientsPage(ctx context.Context, r *http.Request) (*pageData, 
 
 	report, err := client.Traffic(ctx, traffic.Query{By: view.By, Find: view.Find, Limit: maxClientsRanked})
 	view.pager, view.Rows = paginate(r, report.Entries)
+	view.Started = report.Started
 
 	page := &pageData{Title: "Clients", Body: view, RefreshSeconds: 5}
 	page.addWarning("the traffic is incomplete", err)
@@ -58,6 +60,7 @@ type topicTraffic struct {
 	Usage            traffic.TopicUsage
 	ReadsKnownSince  time.Time // zero without a report
 	Writers, Readers []traffic.Entry
+	Started          time.Time // see traffic.Report
 }
 
 // loadTopicTraffic returns the usage of a topic and its heaviest clients. After an error, the
@@ -68,6 +71,7 @@ func loadTopicTraffic(ctx context.Context, client *userClient, topic string) (to
 	})
 
 	t := topicTraffic{Usage: report.Usage(topic), ReadsKnownSince: report.Since}
+	t.Started = report.Started
 	for _, e := range report.Entries {
 		if e.IsWriter() {
 			t.Writers = append(t.Writers, e)

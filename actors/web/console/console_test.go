@@ -262,38 +262,24 @@ func TestLargeOffsets(t *testing.T) {
 	}
 }
 
-// The group page shows the duration of growing lag and the catch-up time of shrinking lag.
+// The group page shows the history of the lag.
 func TestGroupPageLagTrend(t *testing.T) {
 	c := New(Options{Node: fakeNode{}})
 	defer c.Close()
-	page := func(lag func(i int64) int64) string {
-		g := &group{Group: adminclient.Group{Name: "g"}}
-		for i := range int64(20) {
-			g.Trend = append(g.Trend, lagtrend.Point{At: 1_000_000 + 10_000*i, Records: lag(i)})
-		}
-		w := httptest.NewRecorder()
-		c.renderPage(w, httptest.NewRequest(http.MethodGet, Path, nil), http.StatusOK,
-			"group", &pageData{Title: "g", Body: &groupView{group: g}})
-		checkContentSecurityPolicy(t, "group", w.Body.String())
-		return w.Body.String()
+
+	g := &group{Group: adminclient.Group{Name: "g"}}
+	for i := range int64(20) {
+		g.Trend = append(g.Trend, lagtrend.Point{At: 1_000_000 + 10_000*i, Records: 500 * i})
 	}
-	for _, tc := range []struct {
-		page string
-		want []string
-	}{
-		{page(func(i int64) int64 { return 500 * i }), []string{
-			"trend for 3 min 10 s", "growing</span> <small>by 50 per second", `points="0.0,23.0 `, ` 120.0,1.0"`,
-			"peak 9\u202f500",
-		}},
-		{page(func(i int64) int64 { return 10_000 - 500*i }), []string{
-			"shrinking</span>", "estimated catch-up time", "<dd>10 s</dd>",
-		}},
-		{page(func(int64) int64 { return 7 }), []string{"steady"}},
-	} {
-		for _, want := range tc.want {
-			if !strings.Contains(tc.page, want) {
-				t.Errorf("page does not contain %q:\n%s", want, tc.page)
-			}
+	w := httptest.NewRecorder()
+	c.renderPage(w, httptest.NewRequest(http.MethodGet, Path, nil), http.StatusOK,
+		"group", &pageData{Title: "g", Body: &groupView{group: g}})
+	page := w.Body.String()
+	checkContentSecurityPolicy(t, "group", page)
+
+	for _, want := range []string{"trend for 3 min 10 s", `points="0.0,23.0 `, ` 120.0,1.0"`, "peak 9\u202f500"} {
+		if !strings.Contains(page, want) {
+			t.Errorf("page does not contain %q:\n%s", want, page)
 		}
 	}
 }

@@ -20,7 +20,7 @@ var templateFuncs = template.FuncMap{
 		return escapeControlChars(s, false)
 	},
 	"spark": sparklinePoints, "peak": peakLag, "seriesDuration": formatSeriesDuration,
-	"trend": lagtrend.Series.Trend, "harmless": clusterhealth.Problem.Harmless, "isZeroTime": time.Time.IsZero,
+	"harmless": clusterhealth.Problem.Harmless, "isZeroTime": time.Time.IsZero,
 	"offsets": hasLogStats.offsetCount, "unstableOffsets": hasLogStats.unstableOffsets,
 	"preview":     content.oneLinePreview,
 	"countOrDash": formatCountOrDash, "rate": formatRate, "role": formatRole, "kind": clusterhealth.Kind.Label,

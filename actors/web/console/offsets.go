@@ -4,21 +4,17 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"github.com/troupe-mq/troupe/actors/monitoring/rate"
 	"github.com/troupe-mq/troupe/storage/panics"
 )
-
-// rateWindow is the interval over which produce rates are averaged.
-const rateWindow = time.Minute
 
 // logOffsets holds the offsets and sizes of a set of partitions.
 type logOffsets struct {
 	starts, ends kadm.ListedOffsets
 	stable       kadm.ListedOffsets       // last stable offsets
-	earlier      kadm.ListedOffsets       // end offsets at the start of rateWindow
 	sizes        map[topicPartition]int64 // bytes of the largest replica
 	incomplete   error                    // set if a leader did not respond
 }
@@ -48,7 +44,6 @@ func fetchLogOffsets(ctx context.Context, client *userClient, partitions kadm.To
 	}
 
 	topics := partitions.Topics()
-	windowStart := time.Now().Add(-rateWindow).UnixMilli()
 	err = runConcurrently(
 		listInto(ctx, &l.starts, client.ListStartOffsets, topics...),
 		func() (err error) {
@@ -59,9 +54,6 @@ func fetchLogOffsets(ctx context.Context, client *userClient, partitions kadm.To
 			return ignorePartialFailure(err, len(l.ends))
 		},
 		listInto(ctx, &l.stable, client.ListCommittedOffsets, topics...),
-		listInto(ctx, &l.earlier, func(ctx context.Context, topics ...string) (kadm.ListedOffsets, error) {
-			return client.ListOffsetsAfterMilli(ctx, windowStart, topics...)
-		}, topics...),
 		func() (err error) {
 			l.sizes, err = fetchPartitionSizes(ctx, client, partitions)
 			return err
@@ -128,7 +120,7 @@ func offsetAt(all kadm.ListedOffsets, tp topicPartition) int64 {
 // logStats summarizes a partition's log. Unknown values are -1.
 type logStats struct {
 	Start, Stable, End int64   // log start offset, last stable offset and high watermark
-	Rate               float64 // offsets per second over rateWindow
+	Rate               float64 // offsets per second; statsFor leaves it unknown
 	Size               int64   // bytes of one replica
 }
 
@@ -143,9 +135,6 @@ func (l *logOffsets) statsFor(p topicPartition) logStats {
 
 	if size, ok := l.sizes[p]; ok {
 		stats.Size = size
-	}
-	if windowStart := offsetAt(l.earlier, p); windowStart >= 0 && stats.End >= 0 {
-		stats.Rate = float64(max(stats.End-windowStart, 0)) / rateWindow.Seconds()
 	}
 	return stats
 }
@@ -187,12 +176,7 @@ func (s *logStats) add(o logStats) {
 	sum(&s.Stable, o.Stable)
 	sum(&s.End, o.End)
 	sum(&s.Size, o.Size)
-
-	if s.Rate >= 0 && o.Rate >= 0 {
-		s.Rate += o.Rate
-	} else {
-		s.Rate = -1
-	}
+	s.Rate = rate.Sum(s.Rate, o.Rate)
 }
 
 // partitionsOf returns the set of a topic's partitions.

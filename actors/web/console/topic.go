@@ -121,6 +121,7 @@ func (c *Console) topicPage(ctx context.Context, r *http.Request) (*pageData, er
 	rows := make([]partitionRow, 0, len(d.Partitions))
 	for _, part := range d.Partitions.Sorted() {
 		stats := offsets.statsFor(topicPartition{Topic: d.Topic, Partition: part.Partition})
+		stats.Rate = view.Traffic.Usage.Rate(part.Partition)
 		view.add(stats)
 		rows = append(rows, partitionRowOf(part, stats))
 	}
@@ -192,6 +193,12 @@ func (c *Console) partitionPage(ctx context.Context, r *http.Request) (*pageData
 	offsets, err := fetchLogOffsets(ctx, client, partitionsOf(d))
 	page.addWarning("cannot load some offsets and sizes", err)
 	stats := offsets.statsFor(topicPartition{Topic: d.Topic, Partition: part.Partition})
+
+	use, err := loadTopicTraffic(ctx, client, d.Topic)
+	stats.Rate = use.Usage.Rate(part.Partition)
+	if stats.Rate < 0 {
+		page.addWarning("cannot load the rate", err)
+	}
 	view := &partitionView{partitionRow: partitionRowOf(part, stats)}
 	page.Body = view
 

@@ -147,7 +147,8 @@ func (c *Console) listTopics(ctx context.Context, client *userClient) ([]topicRo
 	return all, nil
 }
 
-// loadTopicDetails fills in the rows' offsets, sizes, rates and overrides.
+// loadTopicDetails fills in the rows' offsets, sizes, rates and overrides. The rows must have their
+// usage.
 func loadTopicDetails(ctx context.Context, client *userClient, rows []topicRow) (statsErr, settingsErr error) {
 	partitions := kadm.TopicsSet{}
 	for _, t := range rows {
@@ -167,7 +168,9 @@ func loadTopicDetails(ctx context.Context, client *userClient, rows []topicRow) 
 	for i := range rows {
 		t := &rows[i]
 		for p := range t.Partitions {
-			t.add(all.statsFor(topicPartition{Topic: t.Name, Partition: int32(p)}))
+			stats := all.statsFor(topicPartition{Topic: t.Name, Partition: int32(p)})
+			stats.Rate = t.Usage.Rate(int32(p))
+			t.add(stats)
 		}
 		for _, s := range set[t.Name] {
 			if s.Set && s.Value != s.Default {

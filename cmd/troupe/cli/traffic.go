@@ -76,5 +76,10 @@ func withoutUnit(v any) any {
 	return IfElse(n == traffic.Unknown, "", string(marshalEstimate(n)))
 }
 
-// RoundRate rounds a rate to one decimal place.
-func RoundRate(perSecond float64) float64 { return math.Round(10*perSecond) / 10 }
+// RoundRate rounds a rate to one decimal place. It returns nil if the rate is unknown.
+func RoundRate(perSecond float64) *float64 {
+	if perSecond < 0 {
+		return nil
+	}
+	return new(math.Round(10*perSecond) / 10)
+}

@@ -6,23 +6,31 @@ import (
 	"slices"
 	"time"
 
+	"github.com/troupe-mq/troupe/actors/monitoring/rate"
 	"github.com/troupe-mq/troupe/actors/monitoring/traffic"
 	"github.com/troupe-mq/troupe/actors/replica"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
 )
 
+// logRates measures the bytes and offsets that are written to one local replica.
+type logRates struct{ bytes, offsets rate.Meter }
+
+// projectionPeriod makes the write rate of a size projection cover the last 30 to 60 minutes.
+const projectionPeriod = 30 * time.Minute
+
 // sampleLogs measures the local replicas and drops the removed ones. Unlike the counts of client
 // requests, the rates include the writes of mirrors and dead letters. The caller must hold m.turn.
 func (m *Monitor) sampleLogs(now time.Time) {
 	refs := m.options.Replicas()
-	rates := make(map[storage.ReplicaID]*traffic.WriteRate, len(refs))
+	rates := make(map[storage.ReplicaID]*logRates, len(refs))
 	for _, ref := range refs {
 		// A replica that is catching up writes faster than the producers.
 		if m.options.InSync(ref.RaftGroup, ref.Replica) {
-			rate := cmp.Or(m.rates[ref.Replica], &traffic.WriteRate{})
-			rate.Observe(now, ref.View().Written())
-			rates[ref.Replica] = rate
+			r := cmp.Or(m.rates[ref.Replica], &logRates{bytes: rate.Meter{Period: projectionPeriod}})
+			r.bytes.Observe(now, ref.View().Written())
+			r.offsets.Observe(now, ref.View().HighWatermark)
+			rates[ref.Replica] = r
 		}
 	}
 	m.rates = rates
@@ -43,8 +51,8 @@ func (m *Monitor) growthOf(t *metadata.Topic, ref *replica.Ref) traffic.Growth {
 		g.RetentionMS, g.RetentionBytes = settings.Policy.RetentionMS, settings.Policy.RetentionBytes
 	}
 
-	if rate := m.rates[ref.Replica]; rate != nil {
-		g.BytesPerSecond = rate.PerSecond(m.nodeCtx.Now(), ref.View().Written())
+	if r := m.rates[ref.Replica]; r != nil {
+		g.BytesPerSecond = r.bytes.PerSecond()
 	}
 	return g
 }
@@ -56,7 +64,7 @@ func (m *Monitor) topicUsage(
 ) (all []traffic.NodeTopic, since time.Time) {
 	byName := make(map[string]*traffic.NodeTopic, len(names))
 	for _, name := range names {
-		byName[name] = &traffic.NodeTopic{Topic: name}
+		byName[name] = &traffic.NodeTopic{Topic: name, Rates: map[int32]float64{}}
 	}
 
 	activities, since := m.options.Table.Activities()
@@ -75,6 +83,10 @@ func (m *Monitor) topicUsage(
 		usage := byName[p.Topic]
 		if at := m.options.LastGrowth(ref.View()); at.After(usage.LastGrowth) {
 			usage.LastGrowth = at
+		}
+		isLeader := ref.View().Role == replica.Leader
+		if r := m.rates[ref.Replica]; r != nil && isLeader && r.offsets.PerSecond() != rate.Unknown {
+			usage.Rates[p.Index] = r.offsets.PerSecond()
 		}
 		if withSizes {
 			g := m.growthOf(image.Topics[p.Topic], ref)

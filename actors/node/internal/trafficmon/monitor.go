@@ -40,7 +40,7 @@ type Monitor struct {
 
 	// turn guards rates. It also limits the memory and CPU time of queries to those of one report.
 	turn  actors.Semaphore
-	rates map[storage.ReplicaID]*traffic.WriteRate
+	rates map[storage.ReplicaID]*logRates
 }
 
 // New returns a Monitor for the node.
@@ -122,6 +122,7 @@ func (m *Monitor) handleReport(_ metadata.NodeID, request traffic.Request) (traf
 	report := traffic.NodeReport{Since: m.nodeCtx.StartTime}
 	if request.Query.By != "" {
 		report.Entries = m.options.Table.Entries(request, names)
+		report.Started = m.nodeCtx.StartTime
 		request.AddConnections(report.Entries, m.connections)
 	}
 	if request.Query.Usage {

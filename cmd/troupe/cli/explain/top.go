@@ -13,10 +13,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/troupe-mq/troupe/actors/client/adminclient"
+	"github.com/troupe-mq/troupe/actors/monitoring/rate"
 	"github.com/troupe-mq/troupe/actors/monitoring/traffic"
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
 	"github.com/troupe-mq/troupe/cmd/troupe/cli/groups"
-	"github.com/troupe-mq/troupe/protocol/lag"
 )
 
 // topOptions holds the flags of `troupe top`.
@@ -34,9 +34,9 @@ func TopCommand(t *cli.Tool) *cobra.Command {
 		Use: "top", Short: "Monitor the heaviest clients, topic throughput and consumer group lag", Args: cobra.NoArgs,
 		Long: "Show produce and consume rates in offsets per second until interrupted. " +
 			"LAG is the same as in troupe group describe.\n" +
-			"CLIENTS ranks the traffic of all nodes in the last 10 to 20 seconds.\n" +
+			"These rates are - for the first 15 seconds. CLIENTS ranks the traffic that the nodes have measured.\n" +
 			"If the output is not a terminal or is JSON, each report is appended instead of redrawn.",
-		Example: "  troupe top\n  troupe top --iterations 1 --interval 10s      # print one ten-second sample",
+		Example: "  troupe top\n  troupe top --iterations 1 --interval 30s      # print one report with all rates",
 		RunE:    func(c *cobra.Command, _ []string) error { return runTop(t, c, w) },
 	}
 
@@ -48,8 +48,12 @@ func TopCommand(t *cli.Tool) *cobra.Command {
 	return c
 }
 
-// minInterval limits the load that polling puts on the cluster.
-const minInterval = 200 * time.Millisecond
+const (
+	// minInterval limits the load that polling puts on the cluster.
+	minInterval = 200 * time.Millisecond
+	// maxSampleInterval limits the error in the time of a commit or batch, and thus in the rates.
+	maxSampleInterval = time.Second
+)
 
 func runTop(t *cli.Tool, c *cobra.Command, w *topOptions) error {
 	if w.interval < minInterval || w.rows < 1 || w.iterations < 0 {
@@ -66,25 +70,32 @@ func runTop(t *cli.Tool, c *cobra.Command, w *topOptions) error {
 	}
 	defer s.Client.Close()
 
-	before, err := takeSample(ctx, s)
-	tick := time.NewTicker(w.interval)
+	samplesPerReport := int((w.interval + maxSampleInterval - 1) / maxSampleInterval)
+	tick := time.NewTicker(w.interval / time.Duration(samplesPerReport))
 	defer tick.Stop()
-	for n := 0; err == nil && (w.iterations == 0 || n < w.iterations); n++ {
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-tick.C:
+
+	var meters offsetMeters
+	for n := 0; ctx.Err() == nil; n++ {
+		var now sample
+		if now, err = takeSample(ctx, s); err != nil {
+			break
 		}
 
-		var now sample
-		if now, err = takeSample(ctx, s); err == nil {
-			report := computeRates(before, now, w.rows)
+		report := meters.observe(now, w.rows)
+		if n > 0 && n%samplesPerReport == 0 {
 			report.addClients(ctx, s, w)
 			err = printReport(s, report)
 			if now.lagErr != nil {
 				groups.NoteUnknownLag(s, now.lagErr)
 			}
-			before = now
+			if err != nil || n/samplesPerReport == w.iterations {
+				break
+			}
+		}
+
+		select {
+		case <-ctx.Done():
+		case <-tick.C:
 		}
 	}
 
@@ -123,23 +134,25 @@ func takeSample(ctx context.Context, s *cli.Session) (now sample, err error) {
 }
 
 type topicRate struct {
-	Topic             string  `json:"topic"`
-	ProducedPerSecond float64 `json:"produced_per_second"`
-	Partitions        int     `json:"partitions"`
-	Leaderless        int     `json:"leaderless"`
+	Topic             string   `json:"topic"`
+	ProducedPerSecond *float64 `json:"produced_per_second"`
+	Partitions        int      `json:"partitions"`
+	Leaderless        int      `json:"leaderless"`
+
+	produced float64 // ranks the topic
 }
 
 type groupRate struct {
-	Group             string  `json:"group"`
-	Lag               *int64  `json:"lag"` // nil if unknown, as in `group list`
-	ConsumedPerSecond float64 `json:"consumed_per_second"`
-	// at the current rates; empty if there is no lag or it is not shrinking
-	CatchUpTime string `json:"catch_up_time"`
+	Group             string   `json:"group"`
+	Lag               *int64   `json:"lag"` // nil if unknown, as in `group list`
+	ConsumedPerSecond *float64 `json:"consumed_per_second"`
+	// at the current rates; nil if they are unknown, and empty without a measurably shrinking lag
+	CatchUpTime *string `json:"catch_up_time"`
 
 	knownLag int64 // ranks a group even if the lag of some partitions is unknown
 }
 
-// topReport describes the activity between two samples.
+// topReport describes the recent activity. Unknown rates are nil.
 type topReport struct {
 	At     time.Time   `json:"at"`
 	Topics []topicRate `json:"topics"`
@@ -147,39 +160,54 @@ type topReport struct {
 
 	Clients           []clientRate `json:"clients"`
 	ClientsIncomplete string       `json:"clients_incomplete,omitempty"` // the reason
+	// TotalsSince is the latest start of a node. A node's earlier traffic is not in the totals.
+	TotalsSince time.Time `json:"client_totals_complete_since,omitzero"`
 }
 
-// computeRates compares two samples and returns the busiest topics and the groups with the most
-// lag, up to rows each. Topics with leaderless partitions come first.
-func computeRates(before, now sample, rows int) topReport {
-	seconds := now.at.Sub(before.at).Seconds()
-	perSecond := func(n int64) float64 {
-		roundedTenths := int64(10*float64(n)/seconds + .5)
-		return float64(roundedTenths) / 10
-	}
+// offsetMeters measures each partition separately, because the members of a group commit at
+// different times. It drops the meters that a sample lacks, so their rates restart as unknown.
+type offsetMeters struct{ previous, current map[offsetKey]rate.Meter }
+
+// offsetKey identifies a group's committed offset, or the log end offset if group is empty.
+type offsetKey struct {
+	group, topic string
+	partition    int32
+}
+
+// measure records an offset and returns its rate.
+func (m *offsetMeters) measure(key offsetKey, at time.Time, offset int64) float64 {
+	meter := m.previous[key]
+	meter.Observe(at, offset)
+	m.current[key] = meter
+	return meter.PerSecond()
+}
+
+// observe adds a sample and returns the busiest topics and the groups with the most lag, up to rows
+// each. Topics with leaderless partitions come first.
+func (m *offsetMeters) observe(now sample, rows int) topReport {
+	m.previous, m.current = m.current, make(map[offsetKey]rate.Meter, len(m.current))
 
 	report := topReport{At: now.at.UTC(), Topics: []topicRate{}, Groups: []groupRate{}}
 	for topic, partitions := range now.ends {
 		row := topicRate{Topic: topic, Partitions: len(partitions)}
-		var written int64
 		for p, o := range partitions {
-			prev, ok := before.ends.Lookup(topic, p)
 			if o.Err != nil {
 				row.Leaderless++
-			} else if ok && prev.Err == nil {
-				written += max(o.Offset-prev.Offset, 0)
+				row.produced = rate.Unknown
+				continue
 			}
+			row.produced = rate.Sum(row.produced, m.measure(offsetKey{topic: topic, partition: p}, now.at, o.Offset))
 		}
-		row.ProducedPerSecond = perSecond(written)
+		row.ProducedPerSecond = cli.RoundRate(row.produced)
 		report.Topics = append(report.Topics, row)
 	}
 
 	for name, group := range now.groups {
-		report.Groups = append(report.Groups, computeGroupRate(name, before.groups[name], group, perSecond))
+		report.Groups = append(report.Groups, m.observeGroup(name, now.at, group))
 	}
 
 	slices.SortFunc(report.Topics, func(a, b topicRate) int {
-		return cmp.Or(cmp.Compare(b.Leaderless, a.Leaderless), cmp.Compare(b.ProducedPerSecond, a.ProducedPerSecond),
+		return cmp.Or(cmp.Compare(b.Leaderless, a.Leaderless), cmp.Compare(b.produced, a.produced),
 			strings.Compare(a.Topic, b.Topic))
 	})
 	slices.SortFunc(report.Groups, func(a, b groupRate) int {
@@ -191,36 +219,29 @@ func computeRates(before, now sample, rows int) topReport {
 	return report
 }
 
-func computeGroupRate(name string, before, now []adminclient.PartitionLag, perSecond func(int64) float64) groupRate {
-	row := groupRate{Group: name}
-	total, isComplete := adminclient.CompleteLag(now)
-	row.knownLag = total
-	if isComplete {
-		row.Lag = &total
+// observeGroup measures a group. The log end offsets of the same sample must have been measured.
+func (m *offsetMeters) observeGroup(name string, at time.Time, partitions []adminclient.PartitionLag) groupRate {
+	total, isComplete := adminclient.CompleteLag(partitions)
+	row := groupRate{Group: name, knownLag: total}
+	if !isComplete {
+		return row
 	}
 
-	previous := make(map[string]lag.Partition, len(before))
-	for _, p := range before {
-		previous[cli.PartitionName(p.Topic, p.Partition)] = p.Lag
+	var consumed, produced float64
+	for _, p := range partitions {
+		key := offsetKey{topic: p.Topic, partition: p.Partition}
+		end := m.current[key]
+		produced = rate.Sum(produced, end.PerSecond())
+
+		key.group = name
+		consumed = rate.Sum(consumed, m.measure(key, at, p.Lag.Committed+p.Lag.Completed))
 	}
 
-	var read, written int64
-	for _, p := range now {
-		prev, ok := previous[cli.PartitionName(p.Topic, p.Partition)]
-		if !ok || prev.OffsetLag() == lag.Unknown || p.Lag.OffsetLag() == lag.Unknown {
-			continue
-		}
-
-		written += max(p.Lag.End-prev.End, 0)
-		if prev.Committed >= 0 {
-			progress := (p.Lag.Committed + p.Lag.Completed) - (prev.Committed + prev.Completed)
-			read += max(progress, 0)
-		}
-	}
-
-	row.ConsumedPerSecond = perSecond(read)
-	if netRate := perSecond(read - written); isComplete && total > 0 && netRate > 0 {
-		row.CatchUpTime = (time.Duration(float64(total)/netRate) * time.Second).String()
+	row.Lag, row.ConsumedPerSecond = &total, cli.RoundRate(consumed)
+	if left := rate.CatchUpTime(total, consumed, produced); total > 0 && left != rate.Unknown {
+		row.CatchUpTime = new(left.String())
+	} else if rate.Sum(consumed, produced) != rate.Unknown {
+		row.CatchUpTime = new("")
 	}
 	return row
 }

@@ -15,11 +15,11 @@ type clientRate struct {
 
 	BytesIn    cli.Size `json:"bytes_in_per_second" table:"IN/S"`
 	BytesOut   cli.Size `json:"bytes_out_per_second" table:"OUT/S"`
-	RecordsIn  float64  `json:"records_in_per_second" table:"RECORDS-IN/S"`
-	RecordsOut float64  `json:"records_out_per_second" table:"RECORDS-OUT/S"`
-	Requests   float64  `json:"requests_per_second" table:"REQUESTS/S"`
-	Errors     float64  `json:"errors_per_second" table:"ERRORS/S"`
-	ThrottleMS float64  `json:"throttle_ms_per_second" table:"THROTTLE-MS/S"`
+	RecordsIn  *float64 `json:"records_in_per_second" table:"RECORDS-IN/S"`
+	RecordsOut *float64 `json:"records_out_per_second" table:"RECORDS-OUT/S"`
+	Requests   *float64 `json:"requests_per_second" table:"REQUESTS/S"`
+	Errors     *float64 `json:"errors_per_second" table:"ERRORS/S"`
+	ThrottleMS *float64 `json:"throttle_ms_per_second" table:"THROTTLE-MS/S"`
 
 	TotalIn     cli.Size `json:"total_bytes_in" table:"-"`
 	TotalOut    cli.Size `json:"total_bytes_out" table:"-"`
@@ -39,6 +39,7 @@ func (m *topReport) addClients(ctx context.Context, s *cli.Session, w *topOption
 		m.ClientsIncomplete = cli.DescribeError(err, "")
 	}
 
+	m.TotalsSince = report.Started.UTC()
 	entries := report.Entries
 	if traffic.Grouping(w.by).HasTopic() { // The limit does not apply to the topics.
 		entries = entries[:min(len(entries), w.rows)]
@@ -46,12 +47,13 @@ func (m *topReport) addClients(ctx context.Context, s *cli.Session, w *topOption
 
 	m.Clients = []clientRate{}
 	for _, e := range entries {
+		rates := e.Rates()
 		m.Clients = append(m.Clients, clientRate{
 			Principal: e.Principal, ClientID: e.ClientID, Topic: e.Topic,
-			BytesIn: cli.Size(e.Rate.BytesIn), BytesOut: cli.Size(e.Rate.BytesOut),
-			RecordsIn: cli.RoundRate(e.Rate.RecordsIn), RecordsOut: cli.RoundRate(e.Rate.RecordsOut),
-			Requests: cli.RoundRate(e.Rate.Requests), Errors: cli.RoundRate(e.Rate.Errors),
-			ThrottleMS: cli.RoundRate(e.Rate.ThrottleMS),
+			BytesIn: cli.Size(rates.BytesIn), BytesOut: cli.Size(rates.BytesOut),
+			RecordsIn: cli.RoundRate(rates.RecordsIn), RecordsOut: cli.RoundRate(rates.RecordsOut),
+			Requests: cli.RoundRate(rates.Requests), Errors: cli.RoundRate(rates.Errors),
+			ThrottleMS: cli.RoundRate(rates.ThrottleMS),
 
 			TotalIn: cli.Size(e.Total.BytesIn), TotalOut: cli.Size(e.Total.BytesOut), Connections: e.Connections,
 			Software: append([]string{}, e.Software...), Mechanisms: append([]string{}, e.Mechanisms...),

@@ -1,7 +1,8 @@
 package explain
 
 import (
-	"reflect"
+	"encoding/json"
+	"errors"
 	"testing"
 	"time"
 
@@ -11,25 +12,50 @@ import (
 	"github.com/troupe-mq/troupe/protocol/lag"
 )
 
-// Rates are per second. A group that consumes faster than the produce rate has a catch-up time.
-func TestComputeRates(t *testing.T) {
-	at := time.Now()
-	newSample := func(after time.Duration, end, read int64) sample {
-		return sample{
-			at.Add(after), kadm.ListedOffsets{"a": {0: {Topic: "a", Offset: end}}, "b": {0: {Topic: "b"}}},
-			map[string][]adminclient.PartitionLag{"g": {{Lag: lag.Partition{Committed: read, End: end}}}}, nil,
-		}
+// backlogSample has a group that consumes 200 offsets per second and commits every five seconds,
+// while producers write 100 per second.
+func backlogSample(second int64) sample {
+	end, committed := 10_000+100*second, 1000*(second/5)
+	return sample{
+		at:   time.Unix(1e9+second, 0),
+		ends: kadm.ListedOffsets{"a": {0: {Topic: "a", Offset: end}}, "b": {0: {Topic: "b"}}},
+		groups: map[string][]adminclient.PartitionLag{
+			"g": {{Topic: "a", Lag: lag.Partition{Committed: committed, End: end}}},
+		},
 	}
-	m := computeRates(newSample(0, 100, 0), newSample(2*time.Second, 200, 150), 1)
-	if len(m.Topics) != 1 || m.Topics[0] != (topicRate{"a", 50, 1, 0}) {
-		t.Errorf("%+v", m.Topics)
+}
+
+func checkRow(t *testing.T, row any, want string) {
+	t.Helper()
+	if got, err := json.Marshal(row); err != nil || string(got) != want {
+		t.Errorf("got %s and error %v, want %s", got, err, want)
 	}
-	if len(m.Groups) != 1 || !reflect.DeepEqual(m.Groups[0], groupRate{"g", new(int64(50)), 75, "2s", 50}) {
-		t.Errorf("%+v", m.Groups)
+}
+
+func TestTopAveragesOverCommits(t *testing.T) {
+	var meters offsetMeters
+	var reports []topReport
+	for second := range int64(60) {
+		reports = append(reports, meters.observe(backlogSample(second), 1))
 	}
-	trimmed := newSample(time.Second, 100, 0)
-	trimmed.groups["g"][0].Lag.Start = 90
-	if got := *computeRates(newSample(0, 100, 0), trimmed, 1).Groups[0].Lag; got != 10 {
-		t.Errorf("lag after deleting records = %d, want 10", got)
+
+	checkRow(t, reports[2].Topics, `[{"topic":"a","produced_per_second":null,"partitions":1,"leaderless":0}]`)
+	checkRow(t, reports[2].Groups, `[{"group":"g","lag":10200,"consumed_per_second":null,"catch_up_time":null}]`)
+	checkRow(t, reports[20].Groups, `[{"group":"g","lag":8000,"consumed_per_second":200,"catch_up_time":"1m20s"}]`)
+	for _, report := range reports[15:] {
+		checkRow(t, []*float64{report.Topics[0].ProducedPerSecond, report.Groups[0].ConsumedPerSecond}, "[100,200]")
 	}
+
+	outage := backlogSample(60)
+	outage.ends["a"][0] = kadm.ListedOffset{Err: errors.New("no leader")}
+	outage.groups["g"][0].Lag.End = lag.Unknown
+	report := meters.observe(outage, 1)
+	checkRow(t, report.Topics, `[{"topic":"a","produced_per_second":null,"partitions":1,"leaderless":1}]`)
+	checkRow(t, report.Groups, `[{"group":"g","lag":null,"consumed_per_second":null,"catch_up_time":null}]`)
+}
+
+func TestTopLagExcludesDeletedRecords(t *testing.T) {
+	trimmed := backlogSample(0)
+	trimmed.groups["g"][0].Lag.Start = 9990
+	checkRow(t, new(offsetMeters).observe(trimmed, 1).Groups[0].Lag, "10")
 }

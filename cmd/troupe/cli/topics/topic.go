@@ -278,6 +278,11 @@ func addTraffic(ctx context.Context, s *cli.Session, all []topicDescription) {
 	}
 
 	usage := loadUsage(ctx, s, names, traffic.ByClientAndTopic)
+	if s.IsText() && len(usage.Entries) > 0 {
+		s.Notef("TOTAL-BYTES omits each node's traffic from before its start; a node last started at %s",
+			cli.FormatCell(usage.Started))
+	}
+
 	clients := usage.EntriesByTopic()
 	for i := range all {
 		d := &all[i]

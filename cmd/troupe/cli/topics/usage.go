@@ -65,7 +65,7 @@ type clientRow struct {
 	Principal  string     `json:"principal"`
 	ClientID   string     `json:"client_id"`
 	Bytes      cli.Size   `json:"bytes_per_second" table:"BYTES/S"`
-	Records    float64    `json:"records_per_second" table:"RECORDS/S"`
+	Records    *float64   `json:"records_per_second" table:"RECORDS/S"`
 	TotalBytes cli.Size   `json:"total_bytes"`
 	LastActive *time.Time `json:"last_active"`
 }
@@ -76,15 +76,15 @@ func clientRows(entries []traffic.Entry) (writers, readers []clientRow) {
 	for _, e := range entries {
 		if e.IsWriter() {
 			writers = append(writers, clientRow{
-				Principal: e.Principal, ClientID: e.ClientID, Bytes: cli.Size(e.Rate.BytesIn),
-				Records: cli.RoundRate(e.Rate.RecordsIn), TotalBytes: cli.Size(e.Total.BytesIn),
+				Principal: e.Principal, ClientID: e.ClientID, Bytes: cli.Size(e.Rates().BytesIn),
+				Records: cli.RoundRate(e.Rates().RecordsIn), TotalBytes: cli.Size(e.Total.BytesIn),
 				LastActive: timeOrNil(e.LastWrite),
 			})
 		}
 		if e.IsReader() {
 			readers = append(readers, clientRow{
-				Principal: e.Principal, ClientID: e.ClientID, Bytes: cli.Size(e.Rate.BytesOut),
-				Records: cli.RoundRate(e.Rate.RecordsOut), TotalBytes: cli.Size(e.Total.BytesOut),
+				Principal: e.Principal, ClientID: e.ClientID, Bytes: cli.Size(e.Rates().BytesOut),
+				Records: cli.RoundRate(e.Rates().RecordsOut), TotalBytes: cli.Size(e.Total.BytesOut),
 				LastActive: timeOrNil(e.LastRead),
 			})
 		}
