@@ -50,7 +50,7 @@ type Row struct {
 
 	// Guarded by Table.mu.
 	total                            Counts[int64]
-	meters                           [numCounts]*rate.Meter // in the order of Counts.fields; nil until the count is positive
+	meters                           [numCounts]*rate.Meter // by Counts.fields; nil until needed
 	created, collected               time.Time
 	lastWrite, lastFetch, lastActive time.Time
 }
