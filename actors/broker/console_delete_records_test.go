@@ -108,11 +108,7 @@ func TestConsoleDeleteRecordsRejectsCompactedTopic(t *testing.T) {
 // allowAlice grants alice an operation on the topic orders.
 func allowAlice(t *testing.T, client *kgo.Client, operation kadm.ACLOperation) {
 	t.Helper()
-	acl := kadm.NewACLs().Topics("orders").ResourcePatternType(kadm.ACLPatternLiteral).Allow("User:alice")
-	results, err := kadm.NewClient(client).CreateACLs(t.Context(), acl.Operations(operation))
-	if err != nil || results[0].Err != nil {
-		t.Fatal(results, err)
-	}
+	grantAlice(t, client, kadm.NewACLs().Topics("orders"), operation)
 }
 
 func TestConsoleDeleteRecordsIsAuthorizedAndAudited(t *testing.T) {

@@ -92,7 +92,7 @@ func TestConsoleRedriveJob(t *testing.T) {
 		t.Fatalf("dry run produced %d records, want 0", got-n)
 	}
 	began := time.Now()
-	checkContains(t, submitRedriveAndWait(t, b, "do=write&find=poison&rate=20", "Done:"), "9\u00a0records redriven")
+	checkContains(t, submitRedriveAndWait(t, b, "do=write&find=poison&rate=20", "Done"), "9\u00a0records redriven")
 	if took := time.Since(began); took < 8*time.Second/20 {
 		t.Errorf("9 records at 20 per second took %v, want at least 400ms", took)
 	}

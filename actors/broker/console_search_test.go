@@ -48,4 +48,24 @@ func TestConsoleShowsLongHeaderValues(t *testing.T) {
 	produceRecords(t, client, &kgo.Record{Topic: "t", Headers: headers})
 
 	checkContains(t, getPage(t, b, "/console/topics/t/0/0"), trace, "Only the first 100 headers are shown")
+	checkContains(t, getPage(t, b, "/console/topics/t/messages"), "more than 100\u00a0headers")
+}
+
+func TestConsoleListsDoNotMislead(t *testing.T) {
+	b, client := startConsoleBroker(t)
+	createTopic(t, client, "t", 3, nil)
+	createTopic(t, client, "_schemas", 1, nil)
+	large := `{"padding": "` + strings.Repeat("x", 18<<10) + `"}`
+	produceRecords(t, client, &kgo.Record{Topic: "t", Key: []byte{0, 0, 0, 42}, Value: []byte(large)},
+		&kgo.Record{Topic: "t", Key: []byte("cut"), Value: []byte(large[:len(large)-1])})
+
+	const path, padded = "/console/topics/t/messages?", "starts or ends with a space"
+	page := getPage(t, b, path+"key=00+00+00+2a")
+	checkContains(t, page, ">plain JSON<", "Truncated.")
+	checkOmits(t, page, "partitioner", padded)
+	checkContains(t, getPage(t, b, path+"key=cut"), `"tag">text<`)
+	checkContains(t, getPage(t, b, path+"key=cut+"), padded)
+
+	checkOmits(t, getPage(t, b, "/console/topics"), "_schemas")
+	checkContains(t, getPage(t, b, "/console/topics?internal=1"), "_schemas")
 }

@@ -123,6 +123,21 @@ func TestConsoleAppliesRepeatedSubmissionOnce(t *testing.T) {
 	checkContains(t, form.submit("value=edited", http.StatusOK).text, "edited")
 }
 
+func TestConsoleRedriveReportsItsScope(t *testing.T) {
+	b, client := startWithDeadLetters(t, 3)
+	stale := openForm(t, b, "", deadLettersPath)
+
+	submitRedriveAndWait(t, b, "do=write&find=poison", "Done")
+	checkContains(t, getPage(t, b, redrivePath), "Done only for records that contain “poison”:")
+
+	checkContains(t, stale.submit("row=0-0", http.StatusOK).text, "1\u00a0selected record already redriven")
+	checkContains(t, stale.submit("row=0-0&row=0-1", http.StatusOK).text,
+		"1\u00a0record redriven; 1\u00a0selected record already redriven")
+	if written := jobsEndOffset(t, client) - 3; written != 2 {
+		t.Errorf("got %d redriven records, want 2", written)
+	}
+}
+
 func TestConsoleEditedFieldsNeedNewPreview(t *testing.T) {
 	b, client := startConsoleBroker(t)
 	createTopic(t, client, "orders", 2, nil)
@@ -305,7 +320,7 @@ func TestConsoleRemembersEveryRedrive(t *testing.T) {
 	openForm(t, b, "", deadLettersPath+"&find=job+8").submit("row=0-4", http.StatusOK)
 	checkRedriven(5)
 
-	submitRedriveAndWait(t, b, "do=write&find=job+10", "Done:")
+	submitRedriveAndWait(t, b, "do=write&find=job+10", "Done")
 	checkRedriven(6)
 
 	staleList.submit(allRows, http.StatusOK)
@@ -327,7 +342,7 @@ func TestConsoleRedriveRejectsRecreatedTopic(t *testing.T) {
 // Omitting the redriven records must not leave a page empty.
 func TestConsoleListsPendingRecordsAfterRedrivenPage(t *testing.T) {
 	b, _ := startWithDeadLetters(t, 300)
-	submitRedriveAndWait(t, b, "do=write&find=job+1&rate=100000", "Done:")
+	submitRedriveAndWait(t, b, "do=write&find=job+1&rate=100000", "Done")
 
 	page := getPage(t, b, deadLettersPath)
 	if rows := parseFormFields(page)["row"]; len(rows) != 100 || regexp.MustCompile(`>job 1`).MatchString(page) {

@@ -25,16 +25,16 @@ const (
 	Binary    Format = "binary"
 )
 
-// Detect returns the format of data without a schema. truncated means that data is only a prefix.
-func Detect(data []byte, truncated bool) Format {
+// Detect returns the format of data without a schema.
+func Detect(data []byte) Format {
 	switch {
 	case data == nil:
 		return Null
-	case len(data) == 0 && !truncated:
+	case len(data) == 0:
 		return Empty
-	case !truncated && startsContainer(data) && json.Valid(data):
+	case startsContainer(data) && json.Valid(data):
 		return PlainJSON
-	case isText(data, truncated):
+	case isText(data):
 		return Text
 	}
 	return Binary
@@ -46,16 +46,8 @@ func startsContainer(data []byte) bool {
 	return len(data) > 0 && (data[0] == '{' || data[0] == '[')
 }
 
-// isText reports whether b is UTF-8 with few control characters. If truncated is true, the last
-// rune may be incomplete.
-func isText(b []byte, truncated bool) bool {
-	for i := 0; truncated && i < utf8.UTFMax && len(b) > 0; i++ {
-		tail := b[max(len(b)-utf8.UTFMax, 0):]
-		if utf8.Valid(tail) {
-			break
-		}
-		b = b[:len(b)-1]
-	}
+// isText reports whether b is UTF-8 with few control characters.
+func isText(b []byte) bool {
 	if !utf8.Valid(b) {
 		return false
 	}

@@ -3,6 +3,7 @@ package recordcodec
 import (
 	"bytes"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -36,6 +37,10 @@ func (f Filter) IncludesTime(ms int64) bool {
 	return (f.Since.IsZero() || ms >= f.Since.UnixMilli()) && (f.Until.IsZero() || ms < f.Until.UnixMilli())
 }
 
+// otherOperator matches the part of an unsupported comparison that precedes any "=". A colon before
+// a letter belongs to a name, as in dc:title.
+var otherOperator = regexp.MustCompile(`[<>]|!$|:[ "]|:-?[\d.]+$`)
+
 // Validate rejects the conditions that would find nothing although the user expects matches.
 func (f Filter) Validate() error {
 	if !f.Since.IsZero() && !f.Until.IsZero() && !f.Since.Before(f.Until) {
@@ -44,8 +49,7 @@ func (f Filter) Validate() error {
 	}
 
 	path, value, _ := strings.Cut(f.Field, "=")
-	hasOtherOperator := strings.ContainsAny(path, "<>") || strings.HasSuffix(path, "!") || strings.HasPrefix(value, "=")
-	if hasOtherOperator {
+	if otherOperator.MatchString(path) || strings.HasPrefix(value, "=") {
 		return fmt.Errorf("invalid field condition %q: the only comparison is PATH=VALUE, such as customer.id=7", f.Field)
 	}
 	return nil

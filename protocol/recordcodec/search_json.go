@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"encoding/hex"
 	"encoding/json"
+	"regexp"
+	"strconv"
 	"strings"
 	"unicode/utf16"
 	"unicode/utf8"
@@ -93,6 +95,29 @@ func compactJSON(data []byte) []byte {
 		return nil
 	}
 	return appendUnescaped(b.Bytes()[:0], b.Bytes())
+}
+
+// jsonNumber captures the sign, the integer, the fraction and the exponent.
+var jsonNumber = regexp.MustCompile(`^(-?)(0|[1-9]\d*)(?:\.(\d+))?(?:[eE]([+-]?\d{1,9}))?$`)
+
+// canonicalNumber returns the same string for all spellings of a JSON number, such as 5, 5.0 and
+// 0.5e1, or "" for other text. A float64 would confuse 64-bit IDs.
+func canonicalNumber(text []byte) string {
+	const maxBytes = 1000 // bounds the time for a record with a huge value
+	parts := jsonNumber.FindStringSubmatch(string(text[:min(len(text), maxBytes)]))
+	if parts == nil || len(text) > maxBytes {
+		return ""
+	}
+
+	sign, fraction := parts[1], parts[3]
+	digits := strings.TrimLeft(parts[2]+fraction, "0")
+	significant := strings.TrimRight(digits, "0")
+	if significant == "" {
+		return "0"
+	}
+
+	exponent, _ := strconv.Atoi(parts[4]) // zero if absent
+	return sign + significant + "e" + strconv.Itoa(exponent-len(fraction)+len(digits)-len(significant))
 }
 
 // maxWalkDepth bounds the stack of a jsonWalker. It equals the limit of encoding/json.

@@ -19,6 +19,7 @@ type term struct {
 	unescaped []byte // with its JSON escape sequences replaced
 	flattened []byte // unescaped, without layout
 	compacted []byte // see compactJSON; nil unless the text is a JSON object or array
+	number    string // see canonicalNumber
 	hasLayout bool   // the text has whitespace or punctuation
 }
 
@@ -34,6 +35,7 @@ func newTerm(text string) term {
 		spellings: [][]byte{[]byte(text)},
 		unescaped: appendUnescaped(nil, []byte(text)),
 		compacted: compactJSON([]byte(text)),
+		number:    canonicalNumber([]byte(text)),
 		hasLayout: strings.ContainsAny(text, whitespace+punctuation),
 	}
 	t.flattened = removeLayout(bytes.Clone(t.unescaped))
@@ -63,7 +65,7 @@ func (t *term) matchesBytes(data []byte, compare func(data, want []byte) bool) b
 	if slices.ContainsFunc(t.spellings, func(want []byte) bool { return compare(data, want) }) {
 		return true
 	}
-	return t.binary != nil && compare(data, t.binary) && Detect(data, false) == Binary
+	return t.binary != nil && compare(data, t.binary) && Detect(data) == Binary
 }
 
 // occursIn reports whether t is a part of data.
@@ -96,7 +98,7 @@ func (t *term) equalsData(data []byte) bool {
 }
 
 // equalsJSON reports whether t is the JSON value. The quotes of a string are optional. Numbers are
-// compared as text to preserve their precision.
+// compared by their exact value.
 func (t *term) equalsJSON(value []byte) bool {
 	if len(value) == 0 {
 		return false
@@ -105,7 +107,7 @@ func (t *term) equalsJSON(value []byte) bool {
 		return true
 	}
 	if value[0] != '"' {
-		return false
+		return t.number != "" && canonicalNumber(value) == t.number
 	}
 
 	quoted := UnescapeJSON(value)

@@ -76,6 +76,26 @@ func TestFilterFieldPaths(t *testing.T) {
 	})
 }
 
+func TestFilterComparesNumbersByValue(t *testing.T) {
+	// The numbers of a class are equal to each other, and to no other number.
+	classes := [][]string{
+		{"5", "5.0", "5.00", "0.5e1", "50E-1", "5e+0"}, {"-5", "-5.0"}, {"50", "5e1"}, {"0.05", "5e-2"}, {"05"},
+		{"0", "-0", "0.0", "0e9"}, {"9007199254740992"}, {"9007199254740993", "9007199254740993.0"}, {"1e999999999"},
+	}
+	for i, class := range classes {
+		for _, stored := range class {
+			cases := map[Filter]bool{}
+			for j, other := range classes {
+				for _, typed := range other {
+					cases[Filter{Field: "t=" + typed}], cases[Filter{Field: "list=" + typed}] = i == j, i == j
+				}
+			}
+			checkMatches(t, batch.Record{Value: []byte(`{"t":` + stored + `,"list":[` + stored + `]}`)}, cases)
+		}
+	}
+	checkMatches(t, batch.Record{Value: []byte(`{"t":"5.0"}`)}, map[Filter]bool{{Field: "t=5"}: false})
+}
+
 func TestFilterSearchesLargeAndDeepValues(t *testing.T) {
 	large := `{"padding": "` + strings.Repeat("x", 2<<20) + `", "a": {"b": {"id": 7}}}`
 	checkMatches(t, batch.Record{Value: []byte(large)}, map[Filter]bool{{Field: "a.b.id=7"}: true, {Text: `"id":7`}: true})
@@ -96,7 +116,8 @@ func TestFilterHeadersAndTimeRange(t *testing.T) {
 
 func TestFilterValidate(t *testing.T) {
 	for f, isValid := range map[Filter]bool{
-		{}: true, {Field: "a=<b>!="}: true, {Field: `a="=b"`}: true,
+		{}: true, {Field: "a=<b>!="}: true, {Field: `a="=b"`}: true, {Field: "dc:title"}: true,
+		{Field: "a=b: 7"}: true, {Field: "a.b: x"}: false, {Field: `"a":"x"`}: false, {Field: "a.b:7"}: false,
 		{Field: "a>1"}: false, {Field: "a <= 1"}: false, {Field: "a != 1"}: false, {Field: "a == 1"}: false,
 		{Since: time.UnixMilli(1), Until: time.UnixMilli(2)}: true,
 		{Since: time.UnixMilli(2), Until: time.UnixMilli(2)}: false,

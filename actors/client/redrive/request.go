@@ -14,6 +14,7 @@ type Request struct {
 	// Spans lists the offset ranges to read, at most one per partition.
 	Spans      []Span
 	Matches    func(deadLetter *kgo.Record) bool // nil matches all records
+	SearchText string                            // describes Matches in the status of a job
 	MaxRecords int64                             // 0 means unlimited
 	// Repeat includes the records that were redriven before. Such a request does not depend on the
 	// progress, so it continues if it cannot commit any. With To, it only copies records, which

@@ -85,15 +85,14 @@ const (
 // formatContent formats e. It indents JSON if the result has at most maxIndentedBytes.
 func formatContent(e excerpt, maxIndentedBytes int, format string) content {
 	c := content{Size: int64(e.size), Truncated: e.isTruncated()}
-	detected := recordcodec.Detect(e.head, c.Truncated)
 	switch {
-	case detected == recordcodec.Null || detected == recordcodec.Empty:
-		c.Format = string(detected)
+	case e.format == recordcodec.Null || e.format == recordcodec.Empty:
+		c.Format = string(e.format)
 		return c
-	case format == formatAuto && detected == recordcodec.PlainJSON:
+	case format == formatAuto && e.format == recordcodec.PlainJSON:
 		c.Format = "JSON"
 		c.Text = indentJSON(e.head, maxIndentedBytes)
-	case format == formatText || (format == formatAuto && detected == recordcodec.Text):
+	case format == formatText || (format == formatAuto && e.format == recordcodec.Text):
 		c.Format = "text"
 		c.Text = escapeControlChars(string(e.head), true)
 	default:
@@ -102,7 +101,7 @@ func formatContent(e excerpt, maxIndentedBytes int, format string) content {
 	}
 
 	if format == formatAuto {
-		c.Label = detected
+		c.Label = e.format
 	}
 	return c
 }

@@ -36,7 +36,8 @@ type deadLettersView struct {
 	HasMore         bool   // the next page may have records
 	Incomplete      bool   // not all partitions could be read
 
-	Written, Missing, Remaining int // result of the preceding redrive
+	// The result of the preceding redrive. Stale counts the selected records that were not pending.
+	Written, Missing, Remaining, Stale int
 }
 
 // deadLetterRow is a selectable dead-letter record.
@@ -66,6 +67,7 @@ func (c *Console) deadLettersPage(ctx context.Context, r *http.Request) (*pageDa
 	view.Written, _ = strconv.Atoi(r.FormValue("written"))
 	view.Missing, _ = strconv.Atoi(r.FormValue("missing"))
 	view.Remaining, _ = strconv.Atoi(r.FormValue("remaining"))
+	view.Stale, _ = strconv.Atoi(r.FormValue("stale"))
 	page := &pageData{Title: "Dead-letter records", Section: "groups", Body: view}
 
 	view.DeadLetterTopic, err = lookupDeadLetterTopic(ctx, client, view.Name)
@@ -267,6 +269,7 @@ func (c *Console) redriveSelected(ctx context.Context, r *http.Request) (string,
 		"written":   {fmt.Sprint(out.Written)},
 		"missing":   {fmt.Sprint(missing)},
 		"remaining": {fmt.Sprint(remaining)},
+		"stale":     {fmt.Sprint(max(int64(len(selected)-remaining)-int64(out.Written)-missing, 0))},
 	}
 	if view.IncludeRedriven {
 		// Such a list would offer the same records again, so it advances. The form that is displayed

@@ -140,7 +140,8 @@ func (c *Console) deleteRecords(ctx context.Context, r *http.Request) (string, e
 	}
 
 	topic, input := r.PathValue("topic"), deletionInput(r)
-	if wantsPreview(r) {
+	isEnterWithoutName := r.PostFormValue("do") == "enter" && r.PostFormValue("confirm") == ""
+	if wantsPreview(r) || isEnterWithoutName {
 		return topicURL(topic) + "/delete-records?" + input.query(), nil
 	}
 	if err := cmp.Or(requirePreviewed(r, input.digest()), requireTypedName(r, topic)); err != nil {

@@ -16,12 +16,13 @@ func (o displayOptions) maxHeaderBytes() int { return max(16<<10, o.maxValueByte
 
 // excerpt is a copy of the start of a key or value. It does not retain the decompressed batch.
 type excerpt struct {
-	head []byte // nil for null
-	size int    // original size in bytes
+	head   []byte             // nil for null
+	size   int                // original size in bytes
+	format recordcodec.Format // of the whole data, because a prefix of JSON is not valid
 }
 
 func newExcerpt(b []byte, maxSize int) excerpt {
-	return excerpt{head: bytes.Clone(b[:min(len(b), maxSize)]), size: len(b)}
+	return excerpt{head: bytes.Clone(b[:min(len(b), maxSize)]), size: len(b), format: recordcodec.Detect(b)}
 }
 
 func (e excerpt) isTruncated() bool { return len(e.head) < e.size }
@@ -106,7 +107,7 @@ const (
 
 // maxExcerptBytes returns the maximum size of a message before it is formatted.
 func (o displayOptions) maxExcerptBytes() int {
-	const headerExcerptBytes = 48
+	const headerExcerptBytes = 64
 	return messageOverheadBytes + o.maxKeyBytes + o.maxValueBytes +
 		o.maxHeaderBytes() + maxHeadersShown*headerExcerptBytes
 }

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 // messagesView is the template data for one page of a topic's records. In a search, script.js
@@ -19,12 +18,10 @@ type messagesView struct {
 	Topic      string
 	Partitions []int32
 	messageQuery
-	InputError      string // if not empty, the page has only the form
-	Rows            []*message
-	Counts          []int
-	StartChoices    []choice
-	KeyPartition    string // the Java default partitioner's choice for Key, if relevant
-	KeyPartitionURL string // query string that selects KeyPartition
+	InputError   string // if not empty, the page has only the form
+	Rows         []*message
+	Counts       []int
+	StartChoices []choice
 
 	Progress    searchProgress // includes the earlier pages of a search
 	SkipCause   string         // why the record that Progress identifies was skipped, if on this page
@@ -82,14 +79,6 @@ func (c *Console) messagesPage(ctx context.Context, r *http.Request) (*pageData,
 	}
 	page.warnUnreadPartitions(cursors)
 	c.decodeMessages(ctx, r, page, view.Rows...)
-
-	// With a schema, the partition depends on the encoded key, including its schema ID.
-	hasKeySchema := reader.search != nil && reader.search.hasKeySchema
-	if n := len(d.Partitions); view.Key != "" && view.Partition == "" && n > 1 && !hasKeySchema {
-		at := kgo.StickyKeyPartitioner(nil).ForTopic(d.Topic).Partition(&kgo.Record{Key: []byte(view.Key)}, n)
-		view.KeyPartition = strconv.Itoa(at)
-		view.KeyPartitionURL = view.partitionURL(view.KeyPartition)
-	}
 	return page, nil
 }
 

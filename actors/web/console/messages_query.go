@@ -9,6 +9,7 @@ import (
 	"net/url"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/troupe-mq/troupe/protocol/batch"
@@ -95,8 +96,8 @@ func (m *messageQuery) resolve(partitions []int32, now time.Time) (err error) {
 	return m.filter().Validate()
 }
 
-// resolveStart interprets At. Unless From selects the meaning, a number that is not a plausible
-// time is an offset.
+// resolveStart interprets At. Unless From selects the meaning, a number is an offset only if it
+// is not a plausible time in any unit.
 func (m *messageQuery) resolveStart(now time.Time) error {
 	if m.At == "" && (m.From == "newest" || m.From == "start") {
 		return nil
@@ -104,7 +105,11 @@ func (m *messageQuery) resolveStart(now time.Time) error {
 
 	since, timeErr := timetext.Parse(m.At, now)
 	offset, offsetErr := strconv.ParseUint(m.At, 10, 63)
+	_, _, isTimeInOtherUnit := timetext.LikelyUnit(int64(offset))
+	isFirstPage := !m.query.Has("on") // Later pages of a live tail have lost the selected From.
 	switch {
+	case offsetErr == nil && isTimeInOtherUnit && m.From != "offset" && isFirstPage:
+		return fmt.Errorf(`start time: %w; if it is an offset, start from "offset"`, timeErr)
 	case m.From == "offset" && offsetErr != nil && timeErr != nil:
 		return fmt.Errorf("invalid start offset %q: must be an integer of at least 0", m.At)
 	case offsetErr == nil && (m.From == "offset" || (m.From != "time" && (timeErr != nil || offset == 0))):
@@ -122,6 +127,12 @@ func (m *messageQuery) IsBackward() bool { return m.From == "newest" || m.Live }
 
 // IsSearch reports whether the query has a condition on the records, other than their position.
 func (m *messageQuery) IsSearch() bool { return !m.filter().IsZero() }
+
+// HasPaddedText reports whether the key or the search text starts or ends with whitespace, which is
+// invisible in the form but must match.
+func (m *messageQuery) HasPaddedText() bool {
+	return m.Key != strings.TrimSpace(m.Key) || m.Find != strings.TrimSpace(m.Find)
+}
 
 // Range describes the bounds as they were understood. It is empty if there are none.
 func (m *messageQuery) Range() (text string) {
@@ -149,15 +160,6 @@ func (m *messageQuery) recordFilter() func(batch.Record) bool {
 	}
 	matcher := recordcodec.NewMatcher(m.filter())
 	return func(r batch.Record) bool { return matcher.Matches(r, recordcodec.Decoded{}, recordcodec.Decoded{}) }
-}
-
-// partitionURL returns the same query restricted to one partition.
-func (m *messageQuery) partitionURL(partition string) string {
-	q := maps.Clone(m.query)
-	q.Del("on")
-	q.Del("progress")
-	q.Set("partition", partition)
-	return "?" + q.Encode()
 }
 
 // nextPageQuery returns the parameters that all later pages share. An age such as 15m becomes a

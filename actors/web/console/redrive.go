@@ -334,6 +334,7 @@ func (v *redriveJobView) buildRequest(
 		Group:           v.Name,
 		DeadLetterTopic: v.DeadLetterTopic,
 		Matches:         textFilter(v.Find),
+		SearchText:      v.Find,
 		Repeat:          v.IncludeRedriven,
 		DryRun:          r.PostFormValue("do") != "write",
 	}

@@ -24,6 +24,7 @@ type resendView struct {
 	*messageView
 	Destination    string // topic name
 	PartitionByKey bool   // otherwise, the copy has the original's partition number
+	OffersRaw      bool   // a submission failed
 	Digest         string // see recordDigest
 	HiddenHeaders  int    // headers that are sent but not displayed
 }
@@ -45,6 +46,7 @@ func (c *Console) resendPage(ctx context.Context, r *http.Request) (*pageData, e
 	if r.Method == http.MethodPost {
 		p.Destination = r.PostFormValue("destination")
 		p.PartitionByKey = r.PostFormValue("partition") == "key"
+		p.OffersRaw = true
 	}
 
 	v := &pageData{Title: "Send again", Section: "topics", Body: p}
@@ -73,10 +75,30 @@ func (c *Console) resendRecord(ctx context.Context, r *http.Request) (string, er
 	if err := setDestination(ctx, client, r, record, original.Partition); err != nil {
 		return "", err
 	}
+	if r.PostFormValue("raw") == "" {
+		if err := c.requireEncoded(ctx, r, record); err != nil {
+			return "", err
+		}
+	}
+
 	if err := client.produce(ctx, record); err != nil {
 		return "", err
 	}
 	return c.producedRecordURL(r, record), nil
+}
+
+// requireEncoded returns an error unless the Produce form would write record unchanged.
+func (c *Console) requireEncoded(ctx context.Context, r *http.Request, record *kgo.Record) error {
+	encoded := *record
+	if err := c.encodeRecord(ctx, r, &encoded); err != nil {
+		return err
+	}
+
+	if !bytes.Equal(encoded.Key, record.Key) || !bytes.Equal(encoded.Value, record.Value) {
+		return badInput(fmt.Sprintf(`the record is not encoded with the schema of topic %s; enter it under "Produce", `+
+			`or select "raw" to write it unchanged`, record.Topic))
+	}
+	return nil
 }
 
 // setDestination sets the topic and partition of record from the submitted form.

@@ -14,11 +14,9 @@ import (
 // schemaSearch applies a filter to the decoded records of one page. It is not safe for concurrent
 // use.
 type schemaSearch struct {
-	topic  string
-	filter *recordcodec.Matcher
-
-	schemas      schemaCache
-	hasKeySchema bool
+	topic   string
+	filter  *recordcodec.Matcher
+	schemas schemaCache
 }
 
 // newSchemaSearch returns nil if registry is nil or the filter needs no decoding.
@@ -45,7 +43,6 @@ func (s *schemaSearch) matches(ctx context.Context, r batch.Record) (bool, error
 
 	key, value := recordcodec.Fields(s.topic, r)
 	decodedKey, keyErr := s.decode(ctx, key)
-	s.hasKeySchema = s.hasKeySchema || decodedKey.Format != ""
 	if !s.filter.SearchesValue() {
 		return s.filter.Matches(r, decodedKey, recordcodec.Decoded{}), keyErr
 	}

@@ -95,7 +95,6 @@ func (c *Console) topicPage(ctx context.Context, r *http.Request) (*pageData, er
 			Name:       d.Topic,
 			Partitions: len(d.Partitions),
 			Replicas:   d.Partitions.NumReplicas(),
-			Internal:   d.IsInternal,
 		},
 	}
 	page := &pageData{Title: d.Topic, Section: "topics", Body: view, RefreshSeconds: 5}

@@ -16,6 +16,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/monitoring/traffic"
 	"github.com/troupe-mq/troupe/actors/security/authz"
 	"github.com/troupe-mq/troupe/protocol/configdef"
+	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage/panics"
 )
 
@@ -133,7 +134,8 @@ func (c *Console) listTopics(ctx context.Context, client *userClient) ([]topicRo
 
 	all := make([]topicRow, 0, len(topics))
 	for _, t := range topics {
-		row := topicRow{Name: *t.Topic, Partitions: len(t.Partitions), Internal: t.IsInternal}
+		isInternal := t.IsInternal || *t.Topic == metadata.Schemas
+		row := topicRow{Name: *t.Topic, Partitions: len(t.Partitions), Internal: isInternal}
 		for _, p := range t.Partitions {
 			row.Replicas = max(row.Replicas, len(p.Replicas))
 			if p.Leader < 0 {

@@ -34,13 +34,14 @@ const refreshMs = 1000 * Number(document.body.dataset.live ?? 0) // 0 if the pag
 const refreshTimeoutMs = 20_000 // exceeds the node's page timeout
 const probeIntervalMs = 5000, probeTimeoutMs = 10_000
 
-let updatedAt = Date.now(), reachable = true, refreshFailed = false
+let updatedAt = Date.now(), reachable = true, refreshFailed = false, loggedOut = false
 
 // oneAtATime returns a function that calls task, unless a call is in progress or the tab is hidden.
+// It also stops after a rejected login, because every repetition would count as a failed attempt.
 function oneAtATime(task) {
 	let running = false
 	return async () => {
-		if (running || !visible()) return
+		if (running || loggedOut || !visible()) return
 		running = true
 		await task()
 		running = false
@@ -48,11 +49,14 @@ function oneAtATime(task) {
 	}
 }
 
-// probe detects a failed node on every page, however rarely it refreshes. The icon needs no login.
+// probe detects a failed node on every page, however rarely it refreshes. The icon needs no valid
+// password, but HTTPS and proxies require credentials, which a browser discards after a rejection.
 const probe = oneAtATime(async () => {
 	const icon = document.querySelector('link[rel=icon]').href
 	const options = { method: 'HEAD', cache: 'no-store', signal: AbortSignal.timeout(probeTimeoutMs) }
-	reachable = await fetch(icon, options).then(response => response.ok, () => false)
+	const response = await fetch(icon, options).catch(() => undefined)
+	reachable = Boolean(response?.ok)
+	loggedOut ||= [401, 403].includes(response?.status)
 })
 
 const refresh = oneAtATime(async () => {
@@ -61,6 +65,7 @@ const refresh = oneAtATime(async () => {
 		const options = { headers: { Accept: 'text/html' }, signal: AbortSignal.timeout(refreshTimeoutMs) }
 		const response = await fetch(location.href, options), html = await response.text()
 		refreshFailed = !response.ok
+		loggedOut ||= response.status === 401
 		if (response.ok && !isUserInteracting()) replaceContent(new DOMParser().parseFromString(html, 'text/html'))
 	} catch {
 		refreshFailed = true
@@ -82,6 +87,7 @@ function replaceContent(fresh) {
 // outdatedCause returns why the page may not show the current state, or undefined if it does.
 // A failed or overdue refresh counts even while the node responds to the probe.
 function outdatedCause() {
+	if (loggedOut) return 'login'
 	if (!reachable) return 'unreachable'
 	if (refreshFailed) return 'failed'
 	const overdue = refreshMs > 0 && Date.now() - updatedAt > refreshMs + refreshTimeoutMs

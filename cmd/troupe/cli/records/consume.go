@@ -190,8 +190,8 @@ func (s *recordSink) printRecord(r *kgo.Record) (err error) {
 
 	if s.printsLabels {
 		format = recordLabels{
-			KeyFormat:   cmp.Or(key.Format, recordcodec.Detect(r.Key, false)),
-			ValueFormat: cmp.Or(value.Format, recordcodec.Detect(r.Value, false)),
+			KeyFormat:   cmp.Or(key.Format, recordcodec.Detect(r.Key)),
+			ValueFormat: cmp.Or(value.Format, recordcodec.Detect(r.Value)),
 		}.appendJSON
 	} else if s.fingerprints != nil {
 		labels := s.fingerprints(r)

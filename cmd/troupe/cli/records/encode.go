@@ -119,7 +119,7 @@ func (e *encoder) encodeField(ctx context.Context, f recordcodec.Field, schemaNa
 
 	// A user who has never used the cluster's registry may have no access to it.
 	mayLackAccess := e.isDiscovered && errors.As(err, new(lookupError))
-	if mayLackAccess && recordcodec.Detect(f.Data, false) != recordcodec.PlainJSON {
+	if mayLackAccess && recordcodec.Detect(f.Data) != recordcodec.PlainJSON {
 		e.notes.add("warning: writing unencoded data: " + err.Error())
 		return f.Data, nil
 	}
