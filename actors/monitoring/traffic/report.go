@@ -62,7 +62,7 @@ type TopicUsage struct {
 	// LastWrite and LastRead are zero if they are unknown or do not exist.
 	LastWrite time.Time `json:"LastWrite,omitzero"`
 	LastRead  time.Time `json:"LastRead,omitzero"`
-	// LastGrowth is an upper bound of an unknown LastWrite. It is zero if the topic never had a record.
+	// LastGrowth is an upper bound of an unknown LastWrite. It is zero without any record.
 	LastGrowth time.Time `json:"LastGrowth,omitzero"`
 
 	Rates map[int32]float64 `json:"Rates,omitempty"` // see Rate
