@@ -41,7 +41,7 @@ func TestConsoleNamesClientsOfTopic(t *testing.T) {
 	checkContains(t, getPage(t, b, "/console/clients?by=topic"), "topics/busy", "100 KiB")
 	checkContains(t, getPage(t, b, "/console/topics/busy"), escaped, "100 KiB", "No readers found", "Reads are known")
 	checkContains(t, getPage(t, b, "/console/topics/busy/delete"),
-		"active writers: User:ANONYMOUS ("+escaped, "groups: billing (1 offset unread), nightly (0 offsets unread)<")
+		"active writers: User:ANONYMOUS ("+escaped, "groups and their lag: billing (1 offset), nightly (0 offsets)<")
 
 	page := getPage(t, b, "/console/topics?sort=last-write")
 	if strings.Index(page, "topics/unused") > strings.Index(page, "topics/busy") {

@@ -114,7 +114,7 @@ func testTrafficGuide(s shell) {
 			`READERS\n.*\n.* troupe/test `,
 		"topic list --sort last-read": `\nunused .* - +-\norders +3 +3 +0 +0 +9\d\dKiB +\S+ +2\S+Z +2\S+Z\n`,
 		"topic delete orders --dry-run": `(?s)active writers: User:ANONYMOUS \(importer\), User:ANONYMOUS \(shop\)` +
-			`.*groups: billing \(\d+ offsets unread\)`,
+			`.*groups and their lag: billing \(\d+ offsets\)`,
 		"broker disks": `\n1 .*\n2 .*\n3 `,
 	}
 
@@ -159,7 +159,7 @@ func TestTopicUsageIsProjectedAndSurvivesRestart(t *testing.T) {
 
 	s.cluster.Restart(1)
 	s.checkUseOfOrders(used)
-	s.awaitMatch("topic delete orders --dry-run", `groups: nightly \(0 offsets unread\)\s*\n`)
+	s.awaitMatch("topic delete orders --dry-run", `groups and their lag: nightly \(0 offsets\)\s*\n`)
 }
 
 // checkUseOfOrders checks the times of a topic that was written and read at about used.

@@ -51,7 +51,7 @@ func (d Dependents) Lines() (lines []string) {
 		if offsets := d.Unread[group]; offsets == lag.Unknown {
 			groups = append(groups, group+" (lag unknown)")
 		} else {
-			groups = append(groups, group+" ("+Count(offsets, "offset")+" unread)")
+			groups = append(groups, group+" ("+Count(offsets, "offset")+")")
 		}
 	}
 	if d.IsLimited {
@@ -68,6 +68,6 @@ func (d Dependents) Lines() (lines []string) {
 	}
 	add("active writers", writers, maxClientsNamed)
 	add("active readers", readers, maxClientsNamed)
-	add("groups", groups, len(groups))
+	add("groups and their lag", groups, len(groups))
 	return lines
 }
