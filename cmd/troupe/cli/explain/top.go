@@ -130,6 +130,7 @@ func takeSample(ctx context.Context, s *cli.Session) (now sample, err error) {
 		// Errors affect only some partitions, and the command must continue during an outage.
 		now.groups, now.lagErr = s.Admin.LoadOffsetLags(ctx, listed.Groups())
 	}
+	now.lagErr = cmp.Or(err, now.lagErr) // A partial listing can omit groups.
 	return now, nil
 }
 
