@@ -1,5 +1,5 @@
-// Scenarios for the administrative forms, logout, the charts and the event timeline.
-import { alice, hostile } from './cluster.mjs'
+// Scenarios for the administrative forms, the charts and the event timeline.
+import { hostile } from './cluster.mjs'
 import { until } from './tools.mjs'
 
 const auditor = { username: 'auditor', password: 'read-only' }
@@ -86,35 +86,15 @@ export async function deleteRecords(open, cluster) {
   await tab.go('/console/topics/drafts')
   await tab.press('Delete records')
   await tab.page.selectOption('[name=to]', 'newest')
-  await tab.press('Preview')
+  await tab.pressEnter('at')
   await tab.expectText('drafts-0 3 0 3 3', 'drafts-1 0 0 0 0')
   await tab.checkPage('delete-records')
   await tab.press('Delete 3 offsets', 400)
   cluster.troupe('', 'produce', 'drafts', '--partition', '0', 'after the preview')
   await tab.page.fill('[name=confirm]', 'drafts')
-  await tab.press('Delete 3 offsets')
+  await tab.pressEnter('confirm')
   await tab.press('Messages')
   await tab.expectText('1 message;', 'after the preview')
-}
-
-// logout checks that the browser discards its cached credentials. It responds to the login dialog
-// directly, because Playwright's httpCredentials would log in again.
-export async function logout(open) {
-  const tab = await open({ httpCredentials: undefined })
-  const cdp = await tab.page.context().newCDPSession(tab.page)
-  const send = (method, params) => cdp.send(method, params).catch(() => {}) // navigation cancels requests
-  let dialog = { response: 'ProvideCredentials', ...alice }
-  cdp.on('Fetch.requestPaused', ({ requestId }) => send('Fetch.continueRequest', { requestId }))
-  cdp.on('Fetch.authRequired', ({ requestId }) => send('Fetch.continueWithAuth', { requestId, authChallengeResponse: dialog }))
-  await cdp.send('Fetch.enable', { handleAuthRequests: true })
-  await tab.go('/console/login')
-  dialog = { response: 'CancelAuth' }
-  await tab.go('/console/topics')
-  await tab.press('Log out')
-  const [response] = await Promise.all([tab.page.waitForNavigation(), tab.page.click('form button')])
-  await tab.finishNavigation(response, 401)
-  await tab.expectText('Logged out')
-  await tab.go('/console/topics', 401)
 }
 
 // events requires the changes of adminForms and the failure of deadNode.

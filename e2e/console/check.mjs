@@ -3,10 +3,12 @@
 // screenshots, and arguments select scenarios by name. --short runs fewer scenarios with one
 // display mode per page.
 import { readFileSync } from 'node:fs'
-import { adminForms, charts, deleteRecords, events, logout } from './admin.mjs'
+import { adminForms, charts, deleteRecords, events } from './admin.mjs'
 import { clientTraffic } from './clients.mjs'
 import { alice, attack, unsafeInteger, fill, maxInt64, hostile, large, shown, start } from './cluster.mjs'
+import { figures } from './figures.mjs'
 import { editedPreviews, partialRedrive, repeatedClicks } from './forms.mjs'
+import { changedPassword, logout } from './login.mjs'
 import { reportFailure, seen, Tab, unvisited } from './page-checks.mjs'
 import { behindProxy } from './proxy.mjs'
 import { schemas } from './schemas.mjs'
@@ -321,8 +323,8 @@ async function deadNode(open, cluster) {
 // The open transaction expires after 15 minutes, so it is checked first. Mutating scenarios run
 // last.
 const scenarios = [transactions, links, attacks, largeValue, farOffsets, secondPage, limited, anonymous, wrongPassword,
-  search, searchDuringOutage, withoutScripts, liveTail, forms, reset, redrive, redriveAll, backups, mirrors, throttled, clientTraffic, adminForms, logout, charts, schemas,
-  behindProxy, deleteRecords, repeatedClicks, editedPreviews, partialRedrive, traces, deadNode, traceOfDeadNode, events]
+  search, searchDuringOutage, withoutScripts, liveTail, forms, reset, redrive, redriveAll, backups, mirrors, throttled, clientTraffic, adminForms,
+  logout, changedPassword, charts, schemas, figures, behindProxy, deleteRecords, repeatedClicks, editedPreviews, partialRedrive, traces, deadNode, traceOfDeadNode, events]
 const shortScenarios = [everyPage, search, attacks, largeValue, limited, anonymous, backups, mirrors, schemas, traces, behindProxy, clientTraffic,
   repeatedClicks, editedPreviews, partialRedrive]
 

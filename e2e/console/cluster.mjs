@@ -60,16 +60,20 @@ class Cluster {
     return producer
   }
 
+  // readNodes returns the response of every node to a GET request as admin.
+  readNodes(path) {
+    const headers = { Authorization: 'Basic ' + btoa(`${this.admin.username}:${this.admin.password}`) }
+    return Promise.all(this.ready.nodes.map(async node => {
+      const response = await fetch(node.http + path, { headers })
+      if (!response.ok) throw new Error(`read ${path} of node ${node.id}: ${await response.text()}`)
+      return response.text()
+    }))
+  }
+
   // awaitMetadata waits until every node has applied the acknowledged changes to topics, settings,
   // ACLs, users and quotas. All nodes must be running.
   async awaitMetadata() {
-    const headers = { Authorization: 'Basic ' + btoa(`${this.admin.username}:${this.admin.password}`) }
-    const appliedIndexes = () => Promise.all(this.ready.nodes.map(async node => {
-      const response = await fetch(node.http + '/debug/progress', { headers })
-      if (!response.ok) throw new Error(`read the progress of node ${node.id}: ${await response.text()}`)
-      return (await response.json()).metadata_index
-    }))
-
+    const appliedIndexes = async () => (await this.readNodes('/debug/progress')).map(text => JSON.parse(text).metadata_index)
     const target = Math.max(...await appliedIndexes())
     await until(`all nodes apply metadata index ${target}`, async () => Math.min(...await appliedIndexes()) >= target)
   }

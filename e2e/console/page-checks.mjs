@@ -57,6 +57,11 @@ export class Tab {
     return this.finishNavigation(response, status)
   }
 
+  async pressEnter(field) {
+    const [response] = await Promise.all([this.page.waitForNavigation(), this.page.press(`[name=${field}]`, 'Enter')])
+    return this.finishNavigation(response)
+  }
+
   async finishNavigation(navigation, status = 200) {
     this.status = status
     await this.loaded(await navigation)
@@ -146,12 +151,14 @@ function findInjections() {
   return wrong
 }
 
-// findAccessibilityIssues runs in the page and reports axe-core violations and horizontal
-// overflow.
+// findAccessibilityIssues runs in the page and reports axe-core violations, a wrapped navigation
+// and horizontal overflow.
 async function findAccessibilityIssues() {
   const { violations } = await window.axe.run({ resultTypes: ['violations'] })
   const where = v => v.nodes.slice(0, 3).map(n => `${n.target} ${n.any[0]?.message ?? ''}`).join('; ')
   const wrong = violations.map(v => `${v.id}: ${v.help}: ${where(v)}`)
+  const rows = new Set([...document.querySelectorAll('header nav a')].map(a => a.offsetTop)).size
+  if (innerWidth >= 1280 && rows > 1) wrong.push(`the navigation has ${rows} rows`)
   const over = document.documentElement.scrollWidth - innerWidth
   return over > 0 ? [...wrong, `${over} pixels wider than the screen`] : wrong
 }

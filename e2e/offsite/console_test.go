@@ -122,6 +122,9 @@ func TestConsoleWithObjectStore(t *testing.T) {
 	f.awaitOffset(earliest, 10)
 	f.wantValues(f.values[10:])
 
+	// The restore point retains its objects after the topic is deleted.
 	tab.open(topic+"/delete", "lifecycle rule")
 	tab.submit("confirm="+tieredTopic, http.StatusSeeOther)
+	tab.open("topics", "No topics to show")
+	f.awaitObjects(7)
 }
