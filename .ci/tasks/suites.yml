@@ -42,6 +42,15 @@ tasks:
     deps: [binary]
     cmds: ['go test -tags diagnosis -count=1 -timeout 15m -v ./e2e/diagnosis {{.CLI_ARGS}}']
 
+  e2e:ledger:
+    summary: Compare the figures of top, topic, group and explain lag with a ledger of what clients did (three seeds)
+    deps: [binary]
+    env: {E2E_BIN: '{{.ROOT_DIR}}/bin/troupe'}
+    cmds:
+      - >-
+        go test -tags diagnosis,long -count=3 -vet=off -timeout 20m -v -run TestFiguresMatchLedger ./e2e/cli
+        {{.CLI_ARGS}}
+
   test:salvage:
     summary: Start and salvage a single node after each of 300 random corruptions
     cmds:
