@@ -108,7 +108,8 @@ func runTop(t *cli.Tool, c *cobra.Command, w *topOptions) error {
 // sample contains the log end offsets and the lag of each group at one point in time.
 type sample struct {
 	at     time.Time
-	ends   kadm.ListedOffsets
+	topics kadm.TopicDetails
+	ends   kadm.ListedOffsets // omits the partitions without a reachable leader
 	groups map[string][]adminclient.PartitionLag
 	lagErr error // why the lag of some groups is unknown
 }
@@ -118,9 +119,10 @@ func takeSample(ctx context.Context, s *cli.Session) (now sample, err error) {
 	defer cancel()
 
 	now.at = time.Now()
-	if now.ends, err = s.Admin.ListEndOffsets(ctx); err != nil && len(now.ends) == 0 {
+	if now.topics, err = s.Admin.ListTopics(ctx); err != nil {
 		return now, err
 	}
+	now.ends, _ = s.Admin.ListEndOffsets(ctx) // The report counts the missing partitions.
 
 	listed, err := s.Admin.ListGroups(ctx)
 	if err != nil && len(listed) == 0 {
@@ -189,10 +191,11 @@ func (m *offsetMeters) observe(now sample, rows int) topReport {
 	m.previous, m.current = m.current, make(map[offsetKey]rate.Meter, len(m.current))
 
 	report := topReport{At: now.at.UTC(), Topics: []topicRate{}, Groups: []groupRate{}}
-	for topic, partitions := range now.ends {
-		row := topicRate{Topic: topic, Partitions: len(partitions)}
-		for p, o := range partitions {
-			if o.Err != nil {
+	for topic, details := range now.topics {
+		row := topicRate{Topic: topic, Partitions: len(details.Partitions)}
+		for p := range details.Partitions {
+			o, listed := now.ends.Lookup(topic, p)
+			if !listed || o.Err != nil {
 				row.Leaderless++
 				row.produced = rate.Unknown
 				continue

@@ -16,9 +16,11 @@ import (
 // while producers write 100 per second.
 func backlogSample(second int64) sample {
 	end, committed := 10_000+100*second, 1000*(second/5)
+	onePartition := kadm.TopicDetail{Partitions: kadm.PartitionDetails{0: {}}}
 	return sample{
-		at:   time.Unix(1e9+second, 0),
-		ends: kadm.ListedOffsets{"a": {0: {Topic: "a", Offset: end}}, "b": {0: {Topic: "b"}}},
+		at:     time.Unix(1e9+second, 0),
+		topics: kadm.TopicDetails{"a": onePartition, "b": onePartition},
+		ends:   kadm.ListedOffsets{"a": {0: {Topic: "a", Offset: end}}, "b": {0: {Topic: "b"}}},
 		groups: map[string][]adminclient.PartitionLag{
 			"g": {{Topic: "a", Lag: lag.Partition{Committed: committed, End: end}}},
 		},
@@ -52,6 +54,14 @@ func TestTopAveragesOverCommits(t *testing.T) {
 	report := meters.observe(outage, 1)
 	checkRow(t, report.Topics, `[{"topic":"a","produced_per_second":null,"partitions":1,"leaderless":1}]`)
 	checkRow(t, report.Groups, `[{"group":"g","lag":null,"consumed_per_second":null,"catch_up_time":null}]`)
+}
+
+// franz-go omits the partitions whose request it cannot send.
+func TestTopCountsUnlistedPartitionAsLeaderless(t *testing.T) {
+	outage := backlogSample(0)
+	delete(outage.ends, "b")
+	checkRow(t, new(offsetMeters).observe(outage, 1).Topics,
+		`[{"topic":"b","produced_per_second":null,"partitions":1,"leaderless":1}]`)
 }
 
 func TestTopLagExcludesDeletedRecords(t *testing.T) {

@@ -113,7 +113,7 @@ type groupReport struct {
 	Assignor        string      `json:"assignor"`
 	Coordinator     int32       `json:"coordinator"`
 	MemberCount     int         `json:"member_count"`
-	Lag             int64       `json:"total_lag"`
+	Lag             *int64      `json:"total_lag"` // nil if the lag of any partition is unknown
 	Members         []memberRow `json:"members" table:"-"`
 	Partitions      []LagRow    `json:"lag" table:"-"`
 	Address         string      `json:"coordinator_address" table:"-"` // host:port
@@ -151,7 +151,7 @@ func newGroupReport(g *adminclient.Group, lag []LagRow) *groupReport {
 	r := &groupReport{
 		Group: g.Name, State: g.State, Type: g.Type, Assignor: g.Assignor, Coordinator: g.Coordinator.NodeID,
 		MemberCount: len(g.Members), Members: []memberRow{}, Partitions: lag, Address: g.CoordinatorAddress(),
-		Epoch: g.Epoch, AssignmentEpoch: g.AssignmentEpoch,
+		Epoch: g.Epoch, AssignmentEpoch: g.AssignmentEpoch, Lag: new(int64),
 	}
 
 	for _, m := range g.Members {
@@ -167,7 +167,11 @@ func newGroupReport(g *adminclient.Group, lag []LagRow) *groupReport {
 	}
 
 	for _, p := range lag {
-		r.Lag += *cmp.Or(p.Lag, new(int64))
+		if p.Lag == nil {
+			r.Lag = nil
+			break
+		}
+		*r.Lag += *p.Lag
 	}
 	return r
 }

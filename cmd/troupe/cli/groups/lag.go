@@ -22,7 +22,7 @@ type LagRow struct {
 	End        *int64   `json:"end"`       // nil if the partition has no leader
 	Lag        *int64   `json:"lag"`       // offset lag; nil if unknown
 	LagSeconds *float64 `json:"lag_seconds"`
-	Lost       int64    `json:"lost"` // offsets that were deleted before the group committed them
+	Lost       *int64   `json:"lost"` // offsets that were deleted before their commit; nil if Lag is nil
 	Member     string   `json:"member"`
 	Start      *int64   `json:"start" table:"-"`
 	Epoch      *int32   `json:"committed_leader_epoch" table:"-"` // nil if unknown
@@ -98,9 +98,9 @@ func newLagRows(lags []adminclient.PartitionLag, detail LagDetail) []LagRow {
 			Topic: p.Topic, Partition: p.Partition, Member: p.Members, Epoch: nilIfNegative(p.LeaderEpoch),
 			Committed: nilIfNegative(p.Committed), Start: nilIfNegative(p.Lag.Start), End: nilIfNegative(p.Lag.End),
 		}
-		if detail >= WithOffsetLag {
-			row.Lag = nilIfNegative(p.Lag.OffsetLag())
-			row.Lost = p.Lag.Lost()
+		if n := p.Lag.OffsetLag(); detail >= WithOffsetLag && n != lag.Unknown {
+			row.Lag = &n
+			row.Lost = new(p.Lag.Lost())
 		}
 		if d := p.Lag.TimeLag(now); detail == WithTimeLag && d != lag.Unknown {
 			row.LagSeconds = new(d.Round(100 * time.Millisecond).Seconds())

@@ -1,0 +1,25 @@
+package groups
+
+import (
+	"testing"
+
+	"github.com/troupe-mq/troupe/actors/client/adminclient"
+	"github.com/troupe-mq/troupe/protocol/lag"
+)
+
+func TestGroupReportWithUnavailablePartition(t *testing.T) {
+	rows := newLagRows([]adminclient.PartitionLag{
+		{Lag: lag.Partition{Committed: 3, End: 10}},
+		{Lag: lag.Partition{Committed: 3, Start: lag.Unknown, End: lag.Unknown}},
+	}, WithOffsetLag)
+
+	if got := rows[1].Lost; got != nil {
+		t.Errorf("got %d lost offsets without the log start, want none", *got)
+	}
+	if got := newGroupReport(&adminclient.Group{}, rows).Lag; got != nil {
+		t.Errorf("got the partial total %d, want none", *got)
+	}
+	if got := newGroupReport(&adminclient.Group{}, rows[:1]).Lag; got == nil || *got != 7 {
+		t.Errorf("got the total %v for the available partition, want 7", got)
+	}
+}
