@@ -9,13 +9,13 @@ import (
 	"strings"
 	"time"
 
-	"github.com/google/uuid"
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/troupe-mq/troupe/actors"
 	"github.com/troupe-mq/troupe/actors/mirror/source"
 	"github.com/troupe-mq/troupe/actors/security/certs"
 	"github.com/troupe-mq/troupe/protocol"
+	"github.com/troupe-mq/troupe/protocol/adminapi"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
@@ -59,15 +59,7 @@ type Definition struct {
 
 // Attachment identifies a local topic whose partitions equal those of the source up to
 // SharedOffsets.
-type Attachment struct {
-	ID            uuid.UUID
-	SourceID      uuid.UUID
-	SharedOffsets []int64
-	// CutoverID is the ID of the source's promoted mirror. DryRun only checks that the topic has not
-	// used this cutover before, and does not require the local mirror to exist.
-	CutoverID uint64
-	DryRun    bool
-}
+type Attachment = adminapi.MirrorAttachment
 
 const (
 	// maxClockSkew allows for a start time that comes from the client's clock.

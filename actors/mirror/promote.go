@@ -11,6 +11,7 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/mirror/diff"
 	"github.com/troupe-mq/troupe/actors/mirror/source"
+	"github.com/troupe-mq/troupe/protocol/adminapi"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
@@ -30,20 +31,10 @@ const limitOffsetsTimeout = 5 * time.Second
 // reviewTimeout limits the compilation of the mirrored schemas.
 const reviewTimeout = 5 * time.Second
 
-// PromoteOptions configures Admin.Promote.
-type PromoteOptions struct {
-	DryRun bool
-	// Force fails over even if the source is unavailable.
-	Force bool
-	// QuietMS is the time for which the source must receive no writes. It is raised to
-	// MinQuietPeriod.
-	QuietMS int64
-	// Topics, if set, is a regular expression for the topics to promote. The mirror continues to
-	// copy the other topics, and the result omits them.
-	Topics string
-	// Accept lists the kinds of differences that do not block the promotion. See diff.Acceptable.
-	Accept []string
-}
+// PromoteOptions configures Admin.Promote. QuietMS is raised to MinQuietPeriod, and diff.Acceptable
+// lists the values of Accept. With Topics, the mirror continues to copy the other topics, and the
+// result omits them.
+type PromoteOptions = adminapi.MirrorPromotion
 
 // Promote implements Admin.
 //

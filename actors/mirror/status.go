@@ -12,6 +12,7 @@ import (
 	"github.com/troupe-mq/troupe/actors"
 	"github.com/troupe-mq/troupe/actors/mirror/diff"
 	"github.com/troupe-mq/troupe/actors/mirror/source"
+	"github.com/troupe-mq/troupe/protocol/adminapi"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/raft/partition"
 )
@@ -65,60 +66,20 @@ type Status struct {
 }
 
 // TopicStatus identifies a topic in both clusters.
-type TopicStatus struct {
-	Name     string    `json:"name"`
-	ID       uuid.UUID `json:"id"`
-	SourceID uuid.UUID `json:"source_id"`
-	State    string    `json:"state"`
-}
+type TopicStatus = adminapi.MirrorTopic
 
 // PartitionStatus describes a mirror partition.
-type PartitionStatus struct {
-	Topic     string `json:"topic"`
-	Partition int32  `json:"partition"`
-	State     string `json:"state"`
-	Epoch     int32  `json:"epoch" table:"-"` // local leader epoch
-	Start     int64  `json:"start" table:"-"` // local log start offset
-	// End is the offset after the last copied batch. After a failover, source records from End
-	// onward are lost.
-	End       int64 `json:"end"`
-	SourceEnd int64 `json:"source_end"` // latest known high watermark of the source, or -1
-	Lag       int64 `json:"lag"`        // in offsets; -1 if unknown
-	// LagSeconds is the age of the latest source state that is known to be fully copied.
-	LagSeconds float64 `json:"lag_seconds"`
-	// Diverged is set if records below End may differ from the source.
-	Diverged bool `json:"diverged,omitempty" table:"-"`
-	// Skipped counts the offsets that the source deleted before they were copied, and
-	// [SkippedFrom, SkippedTo) is the latest such range.
-	Skipped     int64 `json:"skipped,omitempty" table:"-"`
-	SkippedFrom int64 `json:"skipped_from,omitempty" table:"-"`
-	SkippedTo   int64 `json:"skipped_to,omitempty" table:"-"`
-	// Verifying is set until a comparison shows that the copy has missed no tombstone.
-	Verifying bool `json:"verifying,omitempty" table:"-"`
-	// Transactions counts the open transactions or, after promotion, the transactions that it
-	// aborted. Aborted lists the latter until retention or compaction removes them.
-	Transactions int64                `json:"transactions" table:"-"`
-	Aborted      []AbortedTransaction `json:"aborted,omitempty" table:"-"`
-	Error        string               `json:"error,omitempty"`
-}
+type PartitionStatus adminapi.MirrorPartition
 
 // Key returns the partition's identity.
 func (p PartitionStatus) Key() source.Key { return source.Key{Topic: p.Topic, Index: p.Partition} }
 
 // AbortedTransaction is a source transaction that a promotion aborted in one partition.
-type AbortedTransaction struct {
-	ProducerID  int64 `json:"producer_id"`
-	FirstOffset int64 `json:"first_offset"`
-}
+type AbortedTransaction = adminapi.AbortedTransaction
 
 // SyncStatus is the result of synchronizing topics, settings, offsets and ACLs. Its lists are
 // limited in length.
-type SyncStatus struct {
-	At          int64    `json:"at"`     // Unix ms; 0 if the metadata leader has not completed a pass
-	Groups      int      `json:"groups"` // groups whose offsets are copied
-	MovedGroups []string `json:"moved_groups"`
-	Problems    []string `json:"problems"`
-}
+type SyncStatus = adminapi.MirrorSync
 
 // reportRequest requests a report from a node whose metadata has reached MinIndex.
 type reportRequest struct {

@@ -96,11 +96,7 @@ func (m mirrorClient) SetPaused(ctx context.Context, name string, paused bool) e
 }
 
 func (m mirrorClient) Attach(ctx context.Context, name string, all ...mirror.Attachment) error {
-	var body adminapi.MirrorAttachments
-	for _, a := range all {
-		body.Topics = append(body.Topics, adminapi.MirrorAttachment(a))
-	}
-	return m.post(ctx, "attach-topics", name, body, &struct{}{})
+	return m.post(ctx, "attach-topics", name, adminapi.MirrorAttachments{Topics: all}, &struct{}{})
 }
 
 func (m mirrorClient) Recopy(ctx context.Context, name, topic string, partition int32) error {
@@ -109,7 +105,7 @@ func (m mirrorClient) Recopy(ctx context.Context, name, topic string, partition 
 
 func (m mirrorClient) Promote(ctx context.Context, name string, o mirror.PromoteOptions) (mirror.Status, error) {
 	var s adminapi.MirrorStatus
-	err := m.post(ctx, "promote", name, adminapi.MirrorPromotion(o), &s)
+	err := m.post(ctx, "promote", name, o, &s)
 	return httpapi.FromMirrorStatus(s), err
 }
 

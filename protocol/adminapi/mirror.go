@@ -65,8 +65,11 @@ type MirrorAttachment struct {
 	ID            uuid.UUID `json:"id"`
 	SourceID      uuid.UUID `json:"source_id"`
 	SharedOffsets []int64   `json:"shared_offsets"`
-	CutoverID     uint64    `json:"cutover_id"` // ID of the source's promoted mirror
-	DryRun        bool      `json:"dry_run"`
+
+	// CutoverID is the ID of the source's promoted mirror. DryRun only checks that the topic has
+	// not used this cutover before, and does not require the local mirror to exist.
+	CutoverID uint64 `json:"cutover_id"`
+	DryRun    bool   `json:"dry_run"`
 }
 
 // MirrorAttachments is the request body of POST /admin/mirror/attach-topics.
@@ -144,27 +147,31 @@ type MirrorTopic struct {
 
 // MirrorPartition describes a mirror partition.
 type MirrorPartition struct {
-	Topic      string  `json:"topic"`
-	Partition  int32   `json:"partition"`
-	State      string  `json:"state"`
-	Epoch      int32   `json:"epoch"`      // local leader epoch
-	Start      int64   `json:"start"`      // local log start offset
-	End        int64   `json:"end"`        // offset after the last copied batch
-	SourceEnd  int64   `json:"source_end"` // latest known high watermark of the source, or -1
-	Lag        int64   `json:"lag"`        // in offsets; -1 if unknown
+	Topic     string `json:"topic"`
+	Partition int32  `json:"partition"`
+	State     string `json:"state"`
+	Epoch     int32  `json:"epoch" table:"-"` // local leader epoch
+	Start     int64  `json:"start" table:"-"` // local log start offset
+
+	// End is the offset after the last copied batch. After a failover, source records from End
+	// onward are lost.
+	End       int64 `json:"end"`
+	SourceEnd int64 `json:"source_end"` // latest known high watermark of the source, or -1
+	Lag       int64 `json:"lag"`        // in offsets; -1 if unknown
+	// LagSeconds is the age of the latest source state that is known to be fully copied.
 	LagSeconds float64 `json:"lag_seconds"`
-	Diverged   bool    `json:"diverged,omitempty"` // records below End may differ from the source
+	Diverged   bool    `json:"diverged,omitempty" table:"-"` // records below End may differ from the source
 	// Skipped counts the offsets that the source deleted before they were copied, and
 	// [SkippedFrom, SkippedTo) is the latest such range.
-	Skipped     int64 `json:"skipped,omitempty"`
-	SkippedFrom int64 `json:"skipped_from,omitempty"`
-	SkippedTo   int64 `json:"skipped_to,omitempty"`
+	Skipped     int64 `json:"skipped,omitempty" table:"-"`
+	SkippedFrom int64 `json:"skipped_from,omitempty" table:"-"`
+	SkippedTo   int64 `json:"skipped_to,omitempty" table:"-"`
 	// Verifying is set until a comparison shows that the copy has missed no tombstone.
-	Verifying bool `json:"verifying,omitempty"`
+	Verifying bool `json:"verifying,omitempty" table:"-"`
 	// Transactions counts the open transactions or, after promotion, the transactions that it
 	// aborted. Aborted lists the latter until retention or compaction removes them.
-	Transactions int64                `json:"transactions"`
-	Aborted      []AbortedTransaction `json:"aborted,omitempty"`
+	Transactions int64                `json:"transactions" table:"-"`
+	Aborted      []AbortedTransaction `json:"aborted,omitempty" table:"-"`
 	Error        string               `json:"error,omitempty"`
 }
 

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/troupe-mq/troupe/protocol/adminapi"
 )
 
 // Kinds of differences.
@@ -54,13 +56,7 @@ func CheckAccepted(kinds []string) error {
 
 // Difference is one way in which the destination differs, or may differ, from the source. It is
 // informational if it is neither blocking nor accepted.
-type Difference struct {
-	Kind     string `json:"kind"`
-	Blocking bool   `json:"blocking"`
-	Accepted bool   `json:"accepted"`
-	Subject  string `json:"subject"`
-	Detail   string `json:"detail"`
-}
+type Difference adminapi.MirrorDifference
 
 func (d Difference) String() string { return d.Subject + ": " + d.Detail }
 

@@ -84,15 +84,14 @@ func toMirrorStatus(s mirror.Status) adminapi.MirrorStatus {
 	return adminapi.MirrorStatus{
 		MirrorSummary: toMirrorSummary(s.Summary), ID: s.ID, ClusterID: s.ClusterID, Blockers: s.Blockers,
 		SourceClusterID: s.SourceClusterID, Options: toMirrorOptions(s.Options),
-		Sync: adminapi.MirrorSync{
-			At: s.Sync.At, Groups: s.Sync.Groups, MovedGroups: s.Sync.MovedGroups, Problems: s.Sync.Problems,
-		},
-		Partitions: convertAll(s.Partitions, toMirrorPartition),
+
+		Sync:   s.Sync,
+		Topics: append([]adminapi.MirrorTopic{}, s.Topics...), // never null
+		Partitions: convertAll(s.Partitions, func(p mirror.PartitionStatus) adminapi.MirrorPartition {
+			return adminapi.MirrorPartition(p)
+		}),
 		Differences: convertAll(s.Differences, func(d diff.Difference) adminapi.MirrorDifference {
 			return adminapi.MirrorDifference(d)
-		}),
-		Topics: convertAll(s.Topics, func(t mirror.TopicStatus) adminapi.MirrorTopic {
-			return adminapi.MirrorTopic(t)
 		}),
 	}
 }
@@ -102,37 +101,12 @@ func FromMirrorStatus(s adminapi.MirrorStatus) mirror.Status {
 	return mirror.Status{
 		Summary: FromMirrorSummary(s.MirrorSummary), ID: s.ID, ClusterID: s.ClusterID, Blockers: s.Blockers,
 		SourceClusterID: s.SourceClusterID, Options: fromMirrorOptions(s.Options),
-		Sync: mirror.SyncStatus{
-			At: s.Sync.At, Groups: s.Sync.Groups, MovedGroups: s.Sync.MovedGroups, Problems: s.Sync.Problems,
-		},
-		Partitions: convertAll(s.Partitions, fromMirrorPartition),
+		Sync: s.Sync, Topics: s.Topics,
+		Partitions: convertAll(s.Partitions, func(p adminapi.MirrorPartition) mirror.PartitionStatus {
+			return mirror.PartitionStatus(p)
+		}),
 		Differences: convertAll(s.Differences, func(d adminapi.MirrorDifference) diff.Difference {
 			return diff.Difference(d)
-		}),
-		Topics: convertAll(s.Topics, func(t adminapi.MirrorTopic) mirror.TopicStatus {
-			return mirror.TopicStatus(t)
-		}),
-	}
-}
-
-func toMirrorPartition(p mirror.PartitionStatus) adminapi.MirrorPartition {
-	return adminapi.MirrorPartition{
-		Topic: p.Topic, Partition: p.Partition, State: p.State, Epoch: p.Epoch, End: p.End, SourceEnd: p.SourceEnd,
-		Lag: p.Lag, LagSeconds: p.LagSeconds, Diverged: p.Diverged, Transactions: p.Transactions, Error: p.Error,
-		Skipped: p.Skipped, SkippedFrom: p.SkippedFrom, SkippedTo: p.SkippedTo, Verifying: p.Verifying, Start: p.Start,
-		Aborted: convertAll(p.Aborted, func(t mirror.AbortedTransaction) adminapi.AbortedTransaction {
-			return adminapi.AbortedTransaction(t)
-		}),
-	}
-}
-
-func fromMirrorPartition(p adminapi.MirrorPartition) mirror.PartitionStatus {
-	return mirror.PartitionStatus{
-		Topic: p.Topic, Partition: p.Partition, State: p.State, Epoch: p.Epoch, End: p.End, SourceEnd: p.SourceEnd,
-		Lag: p.Lag, LagSeconds: p.LagSeconds, Diverged: p.Diverged, Transactions: p.Transactions, Error: p.Error,
-		Skipped: p.Skipped, SkippedFrom: p.SkippedFrom, SkippedTo: p.SkippedTo, Verifying: p.Verifying, Start: p.Start,
-		Aborted: convertAll(p.Aborted, func(t adminapi.AbortedTransaction) mirror.AbortedTransaction {
-			return mirror.AbortedTransaction(t)
 		}),
 	}
 }

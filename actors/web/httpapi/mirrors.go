@@ -40,14 +40,11 @@ func registerMirrorRoutes(m *httplimit.Mux, a mirror.Admin, g *httpauth.Gate) {
 			}),
 		"POST /admin/mirror/attach": mirrorHandler(
 			func(ctx context.Context, name string, t adminapi.MirrorAttachment) (any, error) {
-				return struct{}{}, a.Attach(ctx, name, mirror.Attachment(t))
+				return struct{}{}, a.Attach(ctx, name, t)
 			}),
 		"POST /admin/mirror/attach-topics": mirrorHandler(
 			func(ctx context.Context, name string, r adminapi.MirrorAttachments) (any, error) {
-				all := convertAll(r.Topics, func(t adminapi.MirrorAttachment) mirror.Attachment {
-					return mirror.Attachment(t)
-				})
-				return struct{}{}, a.Attach(ctx, name, all...)
+				return struct{}{}, a.Attach(ctx, name, r.Topics...)
 			}),
 		"POST /admin/mirror/recopy": mirrorHandler(
 			func(ctx context.Context, name string, r adminapi.MirrorRecopy) (any, error) {
@@ -67,7 +64,7 @@ func registerMirrorRoutes(m *httplimit.Mux, a mirror.Admin, g *httpauth.Gate) {
 			}),
 		"POST /admin/mirror/promote": mirrorHandler(
 			func(ctx context.Context, name string, o adminapi.MirrorPromotion) (any, error) {
-				status, err := a.Promote(ctx, name, mirror.PromoteOptions(o))
+				status, err := a.Promote(ctx, name, o)
 				return toMirrorStatus(status), err
 			}),
 	} {
