@@ -35,18 +35,17 @@ func (o *configsOptions) describeResources(ctx context.Context, r *session, enti
 
 	var failed []cli.Result
 	for batch := range slices.Chunk(names, batchSize) {
-		described, err := fetchConfigs(ctx, r, entity, batch)
+		described, err := r.admin.DescribeConfigs(ctx, entity.resource, batch...)
 		if err != nil {
 			return errors.Join(cli.JoinFailures(failed), cli.CommandError(err))
 		}
 		for _, name := range batch {
-			d := described[name]
-			if err := kerr.ErrorForCode(d.ErrorCode); err != nil {
-				message := *cmp.Or(d.ErrorMessage, new(""))
-				failed = append(failed, cli.NewResult(cmp.Or(name, "default"), "", err, message))
+			d, _ := described.On(name, nil) // An omitted entity has no settings.
+			if d.Err != nil {
+				failed = append(failed, cli.NewResult(cmp.Or(name, "default"), "", d.Err, d.ErrMessage))
 				continue
 			}
-			o.printConfigs(r, entity, name, d)
+			o.printConfigs(r, entity, name, d.Configs)
 		}
 	}
 	return cli.JoinFailures(failed)
@@ -55,18 +54,16 @@ func (o *configsOptions) describeResources(ctx context.Context, r *session, enti
 // maxDescribedEntities limits the entities in one request, whose response has all settings of each.
 const maxDescribedEntities = 500
 
-func (o *configsOptions) printConfigs(
-	r *session, entity *entityType, name string, described kmsg.DescribeConfigsResponseResource,
-) {
+func (o *configsOptions) printConfigs(r *session, entity *entityType, name string, configs []kadm.Config) {
 	if name == "" {
 		r.print("Default configs for %s in the cluster are:\n", entity.kind)
 	} else {
 		r.print("%s configs for %s %s are:\n",
 			cli.IfElse(o.all, "All", "Dynamic"), strings.TrimSuffix(entity.kind, "s"), name)
 	}
-	for _, c := range selectConfigs(entity, described, o.all) {
+	for _, c := range selectConfigs(entity, name, configs, o.all) {
 		r.print("  %s=%s sensitive=%t synonyms={%s}\n",
-			c.Name, valueOrNull(c.Value), c.IsSensitive, formatSynonyms(c.ConfigSynonyms))
+			c.Key, valueOrNull(c.Value), c.Sensitive, formatSynonyms(c.Synonyms))
 	}
 }
 
@@ -110,51 +107,20 @@ func listEntityNames(ctx context.Context, r *session, entity *entityType) (names
 	return slices.Compact(names), nil
 }
 
-// fetchConfigs describes the named entities in one request, and returns the responses by name.
-func fetchConfigs(
-	ctx context.Context, r *session, entity *entityType, names []string,
-) (map[string]kmsg.DescribeConfigsResponseResource, error) {
-	request := kmsg.NewPtrDescribeConfigsRequest()
-	request.IncludeSynonyms = true
-	for _, name := range names {
-		resource := kmsg.NewDescribeConfigsRequestResource()
-		resource.ResourceType = entity.resource
-		resource.ResourceName = name
-		request.Resources = append(request.Resources, resource)
-	}
-
-	resp, err := request.RequestWith(ctx, r.client)
-	if err != nil {
-		return nil, err
-	}
-
-	byName := make(map[string]kmsg.DescribeConfigsResponseResource)
-	for _, a := range resp.Resources {
-		byName[a.ResourceName] = a
-	}
-	return byName, nil
-}
-
 // selectConfigs returns an entity's overrides, or all effective settings if all is true, sorted by
 // name.
-func selectConfigs(
-	entity *entityType, described kmsg.DescribeConfigsResponseResource, all bool,
-) []kmsg.DescribeConfigsResponseResourceConfig {
+func selectConfigs(entity *entityType, name string, configs []kadm.Config, all bool) (found []kadm.Config) {
 	source := entity.source
-	if entity.kind == "brokers" && described.ResourceName == "" {
+	if entity.kind == "brokers" && name == "" {
 		source = kmsg.ConfigSourceDynamicDefaultBrokerConfig
 	}
 
-	var found []kmsg.DescribeConfigsResponseResourceConfig
-	for _, c := range described.Configs {
+	for _, c := range configs {
 		if all || source == 0 || c.Source == source { // Loggers have no source to filter by.
 			found = append(found, c)
 		}
 	}
-
-	slices.SortFunc(found, func(a, b kmsg.DescribeConfigsResponseResourceConfig) int {
-		return cmp.Compare(a.Name, b.Name)
-	})
+	slices.SortFunc(found, func(a, b kadm.Config) int { return cmp.Compare(a.Key, b.Key) })
 	return found
 }
 
@@ -166,10 +132,10 @@ var javaSources = map[kmsg.ConfigSource]string{
 	kmsg.ConfigSourceGroupConfig:         "DYNAMIC_GROUP_CONFIG",
 }
 
-func formatSynonyms(all []kmsg.DescribeConfigsResponseResourceConfigConfigSynonym) string {
+func formatSynonyms(all []kadm.ConfigSynonym) string {
 	var parts []string
 	for _, s := range all {
-		parts = append(parts, cmp.Or(javaSources[s.Source], s.Source.String())+":"+s.Name+"="+valueOrNull(s.Value))
+		parts = append(parts, cmp.Or(javaSources[s.Source], s.Source.String())+":"+s.Key+"="+valueOrNull(s.Value))
 	}
 	return strings.Join(parts, ", ")
 }

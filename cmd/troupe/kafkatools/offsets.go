@@ -49,7 +49,7 @@ func newGetOffsetsCommand(s *script) *cobra.Command {
 			return cli.Failure{Err: errors.New("no topic partitions match the filters")}
 		}
 
-		listed, err := offsetsAt(ctx, r.admin, at, topicNames(found))
+		listed, err := offsetsAt(ctx, r.admin.Client, at, topicNames(found))
 		for _, o := range sortedOffsets(listed) {
 			if !wanted(o.Topic, o.Partition) {
 				continue

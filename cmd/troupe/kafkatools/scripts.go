@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/troupe-mq/troupe/actors/client/adminclient"
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
 	"github.com/troupe-mq/troupe/cmd/troupe/kafkatools/javacompat"
 	"github.com/troupe-mq/troupe/cmd/troupe/kafkatools/perftest"
@@ -64,7 +64,7 @@ func ArgsForScriptName(args []string) []string {
 type session struct {
 	out, err io.Writer
 	client   *kgo.Client
-	admin    *kadm.Client
+	admin    adminclient.Client
 }
 
 // print writes formatted output. It escapes string arguments to prevent terminal escape injection.
@@ -110,7 +110,7 @@ func (s *script) connect(ctx context.Context, c *cobra.Command, more ...kgo.Opt)
 	if err != nil {
 		return nil, err
 	}
-	return &session{out: c.OutOrStdout(), err: c.ErrOrStderr(), client: k, admin: kadm.NewClient(k)}, nil
+	return &session{out: c.OutOrStdout(), err: c.ErrOrStderr(), client: k, admin: adminclient.New(k)}, nil
 }
 
 // requireOneAction requires exactly one of the named flags.

@@ -16,7 +16,6 @@ import (
 	"github.com/troupe-mq/troupe/actors/client/adminclient"
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
 	"github.com/troupe-mq/troupe/cmd/troupe/cli/records"
-	"github.com/troupe-mq/troupe/cmd/troupe/cli/topics"
 )
 
 // Command returns `troupe group`.
@@ -26,7 +25,7 @@ func Command(t *cli.Tool) *cobra.Command {
 		Example: "  troupe group list\n  troupe group describe billing\n  troupe group reset billing --to @1h",
 	}
 	c.AddCommand(listCommand(t), describeCommand(t), resetCommand(t), skipCommand(t), offsetDeleteCommand(t),
-		deleteCommand(t), records.RedriveCommand(t, CompleteGroups(t), topics.GroupConfigs))
+		deleteCommand(t), records.RedriveCommand(t, CompleteGroups(t)))
 	return c
 }
 

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/troupe-mq/troupe/actors/client/adminclient"
 	"github.com/troupe-mq/troupe/actors/client/redrive"
@@ -26,16 +26,12 @@ type redriver struct {
 	rate                int
 
 	*cli.Session
-	configs func(ctx context.Context, s *cli.Session, groups ...string) (kadm.ResourceConfigs, error)
-	group   string
+	group string
 }
 
-// RedriveCommand returns `group redrive`. configs fetches group configurations.
-func RedriveCommand(
-	t *cli.Tool, complete cobra.CompletionFunc,
-	configs func(context.Context, *cli.Session, ...string) (kadm.ResourceConfigs, error),
-) *cobra.Command {
-	r := &redriver{configs: configs}
+// RedriveCommand returns `group redrive`.
+func RedriveCommand(t *cli.Tool, complete cobra.CompletionFunc) *cobra.Command {
+	r := &redriver{}
 	c := &cobra.Command{
 		Use:               "redrive GROUP",
 		Short:             "Republish a share group's dead-letter records to their source topics",
@@ -120,7 +116,7 @@ func (r *redriver) run(t *cli.Tool, c *cobra.Command, group string) error {
 
 // lookupDeadLetterTopic returns the dead-letter topic from the group configuration.
 func (r *redriver) lookupDeadLetterTopic(ctx context.Context) (string, error) {
-	all, err := r.configs(ctx, r.Session, r.group)
+	all, err := r.Admin.DescribeConfigs(ctx, kmsg.ConfigResourceTypeGroupConfig, r.group)
 	if err != nil {
 		return "", err
 	}

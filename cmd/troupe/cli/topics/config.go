@@ -153,7 +153,7 @@ func printConfigs(s *cli.Session, all []resourceConfigs, withNames bool) error {
 func describeConfigs(ctx context.Context, s *cli.Session, kind string, names []string) (kadm.ResourceConfigs, error) {
 	switch kind {
 	case "topic":
-		return describeNamedConfigs(ctx, s, kmsg.ConfigResourceTypeTopic, names...)
+		return s.Admin.DescribeConfigs(ctx, kmsg.ConfigResourceTypeTopic, names...)
 	case "broker":
 		ids, err := parseBrokerIDs(names)
 		if err != nil {
@@ -166,7 +166,7 @@ func describeConfigs(ctx context.Context, s *cli.Session, kind string, names []s
 		}
 	}
 	if resourceType, known := namedResourceTypes[kind]; known {
-		return describeNamedConfigs(ctx, s, resourceType, names...)
+		return s.Admin.DescribeConfigs(ctx, resourceType, names...)
 	}
 	return nil, unknownResourceTypeError(kind)
 }

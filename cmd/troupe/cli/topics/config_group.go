@@ -20,11 +20,6 @@ var namedResourceTypes = map[string]kmsg.ConfigResourceType{
 	"client-metrics": kmsg.ConfigResourceTypeClientMetrics,
 }
 
-// GroupConfigs returns the settings of the given groups.
-func GroupConfigs(ctx context.Context, s *cli.Session, groups ...string) (kadm.ResourceConfigs, error) {
-	return describeNamedConfigs(ctx, s, kmsg.ConfigResourceTypeGroupConfig, groups...)
-}
-
 // describeSubscriptions returns the settings of all client metrics subscriptions, sorted by name.
 func describeSubscriptions(ctx context.Context, s *cli.Session) (kadm.ResourceConfigs, error) {
 	// Before Kafka 4.1, the request has no type filter and lists only subscriptions.
@@ -42,44 +37,9 @@ func describeSubscriptions(ctx context.Context, s *cli.Session) (kadm.ResourceCo
 	for _, r := range listed.Resources {
 		names = append(names, r.Name)
 	}
-	all, err := describeNamedConfigs(ctx, s, kmsg.ConfigResourceTypeClientMetrics, names...)
+	all, err := s.Admin.DescribeConfigs(ctx, kmsg.ConfigResourceTypeClientMetrics, names...)
 	slices.SortFunc(all, func(a, b kadm.ResourceConfig) int { return cmp.Compare(a.Name, b.Name) })
 	return all, err
-}
-
-// describeNamedConfigs returns the settings of the named resources of one type. It returns a
-// result for each, whereas kadm stops at the first one that the user may not describe.
-func describeNamedConfigs(
-	ctx context.Context, s *cli.Session, kind kmsg.ConfigResourceType, names ...string,
-) (kadm.ResourceConfigs, error) {
-	r := kmsg.NewPtrDescribeConfigsRequest()
-	for _, name := range names {
-		resource := kmsg.NewDescribeConfigsRequestResource()
-		resource.ResourceType = kind
-		resource.ResourceName = name
-		r.Resources = append(r.Resources, resource)
-	}
-
-	resp, err := r.RequestWith(ctx, s.Client)
-	if err != nil {
-		return nil, err
-	}
-
-	var all kadm.ResourceConfigs
-	for _, resource := range resp.Resources {
-		config := kadm.ResourceConfig{
-			Name:       resource.ResourceName,
-			Err:        kerr.ErrorForCode(resource.ErrorCode),
-			ErrMessage: stringOrEmpty(resource.ErrorMessage),
-		}
-		for _, c := range resource.Configs {
-			config.Configs = append(config.Configs, kadm.Config{
-				Key: c.Name, Value: c.Value, Sensitive: c.IsSensitive, Source: c.Source,
-			})
-		}
-		all = append(all, config)
-	}
-	return all, nil
 }
 
 // newAlterFunc returns an alterFunc for one resource type. If validate is true, it only validates

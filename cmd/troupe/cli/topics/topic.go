@@ -231,7 +231,7 @@ func describeTopics(
 	// Ignore errors: leaderless partitions are shown without offsets.
 	starts, _ := s.Admin.ListStartOffsets(ctx, existing...)
 	ends, _ := s.Admin.ListEndOffsets(ctx, existing...)
-	configs, err := describeNamedConfigs(ctx, s, kmsg.ConfigResourceTypeTopic, existing...)
+	configs, err := s.Admin.DescribeConfigs(ctx, kmsg.ConfigResourceTypeTopic, existing...)
 	if err != nil {
 		return nil, nil, err
 	}

@@ -1,0 +1,45 @@
+package adminclient
+
+import (
+	"cmp"
+	"context"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// DescribeConfigs returns the settings of the named resources of one type. It returns a result for
+// each, whereas kadm lacks some types and stops at the first resource that the user may not
+// describe.
+func (cl Client) DescribeConfigs(
+	ctx context.Context, kind kmsg.ConfigResourceType, names ...string,
+) (all kadm.ResourceConfigs, err error) {
+	request := kmsg.NewPtrDescribeConfigsRequest()
+	request.IncludeSynonyms = true
+	for _, name := range names {
+		request.Resources = append(request.Resources,
+			kmsg.DescribeConfigsRequestResource{ResourceType: kind, ResourceName: name})
+	}
+
+	response, err := request.RequestWith(ctx, cl.Raw)
+	if err != nil {
+		return nil, err
+	}
+
+	for _, r := range response.Resources {
+		resource := kadm.ResourceConfig{
+			Name: r.ResourceName, Err: kerr.ErrorForCode(r.ErrorCode), ErrMessage: *cmp.Or(r.ErrorMessage, new("")),
+		}
+		for _, c := range r.Configs {
+			config := kadm.Config{Key: c.Name, Value: c.Value, Sensitive: c.IsSensitive, Source: c.Source}
+			for _, s := range c.ConfigSynonyms {
+				config.Synonyms = append(config.Synonyms,
+					kadm.ConfigSynonym{Key: s.Name, Value: s.Value, Source: s.Source})
+			}
+			resource.Configs = append(resource.Configs, config)
+		}
+		all = append(all, resource)
+	}
+	return all, nil
+}
