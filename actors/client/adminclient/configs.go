@@ -43,3 +43,38 @@ func (cl Client) DescribeConfigs(
 	}
 	return all, nil
 }
+
+// AlterConfigs validates or applies incremental changes to the named resources of one type. kadm
+// supports only topics and brokers.
+func (cl Client) AlterConfigs(
+	ctx context.Context, validateOnly bool, changes []kadm.AlterConfig, kind kmsg.ConfigResourceType, names ...string,
+) (all kadm.AlterConfigsResponses, err error) {
+	request := kmsg.NewPtrIncrementalAlterConfigsRequest()
+	request.ValidateOnly = validateOnly
+	for _, name := range names {
+		request.Resources = append(request.Resources, newAlteration(kind, name, changes))
+	}
+
+	response, err := request.RequestWith(ctx, cl.Raw)
+	if err != nil {
+		return nil, err
+	}
+	for _, r := range response.Resources {
+		all = append(all, kadm.AlterConfigsResponse{
+			Name: r.ResourceName, Err: kerr.ErrorForCode(r.ErrorCode), ErrMessage: *cmp.Or(r.ErrorMessage, new("")),
+		})
+	}
+	return all, nil
+}
+
+func newAlteration(
+	kind kmsg.ConfigResourceType, name string, changes []kadm.AlterConfig,
+) kmsg.IncrementalAlterConfigsRequestResource {
+	r := kmsg.IncrementalAlterConfigsRequestResource{ResourceType: kind, ResourceName: name}
+	for _, c := range changes {
+		r.Configs = append(r.Configs, kmsg.IncrementalAlterConfigsRequestResourceConfig{
+			Name: c.Name, Op: kmsg.IncrementalAlterConfigOp(c.Op), Value: c.Value,
+		})
+	}
+	return r
+}

@@ -40,14 +40,7 @@ func (cl Client) AlterTopics(ctx context.Context, validateOnly bool, all ...*Top
 	request := kmsg.NewPtrIncrementalAlterConfigsRequest()
 	request.ValidateOnly = validateOnly
 	for _, change := range all {
-		r := kmsg.IncrementalAlterConfigsRequestResource{
-			ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: change.Topic,
-		}
-		for _, c := range change.Configs {
-			r.Configs = append(r.Configs, kmsg.IncrementalAlterConfigsRequestResourceConfig{
-				Name: c.Name, Op: kmsg.IncrementalAlterConfigOp(c.Op), Value: c.Value,
-			})
-		}
+		r := newAlteration(kmsg.ConfigResourceTypeTopic, change.Topic, change.Configs)
 		if validateOnly || change.Plan.State != "" {
 			r.UnknownTags.Set(clusterinfo.CleanupTag, []byte(change.Plan.State))
 		}

@@ -143,28 +143,11 @@ func formatSynonyms(all []kadm.ConfigSynonym) string {
 func (o *configsOptions) alterResource(
 	ctx context.Context, r *session, entity *entityType, changes []kadm.AlterConfig,
 ) error {
-	resource := kmsg.NewIncrementalAlterConfigsRequestResource()
-	resource.ResourceType = entity.resource
-	resource.ResourceName = o.names[0]
-	for _, c := range changes {
-		config := kmsg.NewIncrementalAlterConfigsRequestResourceConfig()
-		config.Name = c.Name
-		config.Value = c.Value
-		if c.Op == kadm.DeleteConfig {
-			config.Op = kmsg.IncrementalAlterConfigOpDelete
+	altered, err := r.admin.AlterConfigs(ctx, false, changes, entity.resource, o.names[0])
+	for _, a := range altered {
+		if a.Err != nil {
+			return cli.Failure{Err: cli.DescribedError(a.Err, a.ErrMessage)}
 		}
-		resource.Configs = append(resource.Configs, config)
-	}
-
-	request := kmsg.NewPtrIncrementalAlterConfigsRequest()
-	request.Resources = append(request.Resources, resource)
-	resp, err := request.RequestWith(ctx, r.client)
-	if err != nil {
-		return err
-	}
-
-	for _, a := range resp.Resources {
-		err = errors.Join(err, cli.ResponseError(a.ErrorCode, a.ErrorMessage))
 	}
 	return err
 }

@@ -38,6 +38,13 @@ func ConfigCommand(t *cli.Tool) *cobra.Command {
 // resourceTypeNames lists the configurable resource types by their command-line names.
 var resourceTypeNames = []string{"topic", "broker", "group", "client-metrics"}
 
+var resourceTypes = map[string]kmsg.ConfigResourceType{
+	"topic":          kmsg.ConfigResourceTypeTopic,
+	"broker":         kmsg.ConfigResourceTypeBroker,
+	"group":          kmsg.ConfigResourceTypeGroupConfig,
+	"client-metrics": kmsg.ConfigResourceTypeClientMetrics,
+}
+
 func unknownResourceTypeError(word string) error {
 	return cli.Usagef("resource type must be topic, broker, group or client-metrics, got %q", word)
 }
@@ -152,8 +159,6 @@ func printConfigs(s *cli.Session, all []resourceConfigs, withNames bool) error {
 
 func describeConfigs(ctx context.Context, s *cli.Session, kind string, names []string) (kadm.ResourceConfigs, error) {
 	switch kind {
-	case "topic":
-		return s.Admin.DescribeConfigs(ctx, kmsg.ConfigResourceTypeTopic, names...)
 	case "broker":
 		ids, err := parseBrokerIDs(names)
 		if err != nil {
@@ -165,10 +170,32 @@ func describeConfigs(ctx context.Context, s *cli.Session, kind string, names []s
 			return describeSubscriptions(ctx, s)
 		}
 	}
-	if resourceType, known := namedResourceTypes[kind]; known {
+	if resourceType, known := resourceTypes[kind]; known {
 		return s.Admin.DescribeConfigs(ctx, resourceType, names...)
 	}
 	return nil, unknownResourceTypeError(kind)
+}
+
+// describeSubscriptions returns the settings of all client metrics subscriptions, sorted by name.
+func describeSubscriptions(ctx context.Context, s *cli.Session) (kadm.ResourceConfigs, error) {
+	// Before Kafka 4.1, the request has no type filter and lists only subscriptions.
+	listed, err := s.Admin.ListConfigResources(ctx, kmsg.ConfigResourceTypeClientMetrics)
+	err = cmp.Or(err, listed.Err)
+	if err != nil {
+		return nil, err
+	}
+	if len(listed.Resources) == 0 {
+		s.Notef("no subscriptions found: create one with `troupe config alter client-metrics NAME --set metrics=…`")
+		return nil, nil
+	}
+
+	var names []string
+	for _, r := range listed.Resources {
+		names = append(names, r.Name)
+	}
+	all, err := s.Admin.DescribeConfigs(ctx, kmsg.ConfigResourceTypeClientMetrics, names...)
+	slices.SortFunc(all, func(a, b kadm.ResourceConfig) int { return cmp.Compare(a.Name, b.Name) })
+	return all, err
 }
 
 func configAlterCommand(t *cli.Tool) *cobra.Command {
@@ -228,9 +255,6 @@ func ParseConfigChanges(set, unset []string) (all []kadm.AlterConfig, err error)
 	}
 	return all, nil
 }
-
-// alterFunc applies or validates configuration changes, like the methods of kadm.Client.
-type alterFunc[N any] func(context.Context, []kadm.AlterConfig, ...N) (kadm.AlterConfigsResponses, error)
 
 // alterFlags holds the flags of `topic alter` and `config alter`.
 type alterFlags struct {
@@ -299,36 +323,27 @@ func NoteIneffectiveSettings(s *cli.Session, kind string, changes []kadm.AlterCo
 	}
 }
 
+// alterResources applies changes incrementally, preserving all other settings, and prints the
+// results.
 func alterResources(
-	ctx context.Context, s *cli.Session, kind string, names []string, all []kadm.AlterConfig, dryRun bool,
+	ctx context.Context, s *cli.Session, kind string, names []string, changes []kadm.AlterConfig, dryRun bool,
 ) error {
-	switch kind {
-	case "topic":
-		return alterConfigs(ctx, s, all, dryRun, names, s.Admin.AlterTopicConfigs, s.Admin.ValidateAlterTopicConfigs)
-	case "broker":
+	resourceType, known := resourceTypes[kind]
+	if !known {
+		return unknownResourceTypeError(kind)
+	}
+	if kind == "broker" {
 		ids, err := parseBrokerIDs(names)
 		if err != nil {
 			return cli.UsageError(err)
 		}
-		return alterConfigs(ctx, s, all, dryRun, ids, s.Admin.AlterBrokerConfigs, s.Admin.ValidateAlterBrokerConfigs)
+		names = make([]string, max(len(ids), 1)) // The empty name selects the cluster-wide defaults.
+		for i, id := range ids {
+			names[i] = strconv.Itoa(int(id))
+		}
 	}
 
-	if resourceType, known := namedResourceTypes[kind]; known {
-		return alterConfigs(ctx, s, all, dryRun, names, newAlterFunc(s, resourceType, false),
-			newAlterFunc(s, resourceType, true))
-	}
-	return unknownResourceTypeError(kind)
-}
-
-// alterConfigs applies changes incrementally, preserving all other settings, and prints the
-// results.
-func alterConfigs[N any](
-	ctx context.Context, s *cli.Session, all []kadm.AlterConfig, dryRun bool, names []N, alter, validate alterFunc[N],
-) error {
-	if dryRun {
-		alter = validate
-	}
-	altered, err := alter(ctx, all, names...)
+	altered, err := s.Admin.AlterConfigs(ctx, dryRun, changes, resourceType, names...)
 	if err != nil {
 		return err
 	}
