@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/troupe-mq/troupe/protocol/adminapi"
+	"github.com/troupe-mq/troupe/protocol/backoff"
 )
 
 const (
@@ -81,10 +82,8 @@ func (a *adminClient) pollCanRestart(
 			last = reason
 		}
 
-		select {
-		case <-time.After(canRestartPollInterval):
-		case <-ctx.Done():
-			return resp, runtimeError{ctx.Err()}
+		if err := backoff.Sleep(ctx, canRestartPollInterval); err != nil {
+			return resp, runtimeError{err}
 		}
 	}
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/troupe-mq/troupe/cmd/troupe/internal/config"
 	"github.com/troupe-mq/troupe/cmd/troupe/internal/kubernetes"
 	"github.com/troupe-mq/troupe/protocol/adminapi"
+	"github.com/troupe-mq/troupe/protocol/backoff"
 )
 
 // upgradeRestartWait is the time for which the hook retries can-restart, so that an election or
@@ -168,10 +169,8 @@ func (u *upgradeCheck) checkRestart(ctx context.Context, deadline time.Time) err
 			return u.errUnsafeRestart(err)
 		}
 
-		select {
-		case <-time.After(canRestartPollInterval):
-		case <-ctx.Done():
-			return ctx.Err()
+		if err := backoff.Sleep(ctx, canRestartPollInterval); err != nil {
+			return err
 		}
 	}
 }

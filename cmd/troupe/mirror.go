@@ -15,6 +15,7 @@ import (
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
 	"github.com/troupe-mq/troupe/cmd/troupe/cli/mirrors"
 	"github.com/troupe-mq/troupe/protocol/adminapi"
+	"github.com/troupe-mq/troupe/protocol/backoff"
 )
 
 func mirrorCommand() *cobra.Command {
@@ -52,10 +53,8 @@ func (m mirrorClient) post(ctx context.Context, action, name string, body, resp 
 		if retries == rateLimitRetries || !errors.As(err, new(rateLimitError)) {
 			return err
 		}
-		select {
-		case <-time.After(time.Second):
-		case <-ctx.Done():
-			return ctx.Err()
+		if err := backoff.Sleep(ctx, time.Second); err != nil {
+			return err
 		}
 	}
 }

@@ -10,6 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/troupe-mq/troupe/protocol/backoff"
 )
 
 // Client wraps kadm.Client with coordinator retries. franz-go looks up coordinators only once for
@@ -49,14 +51,8 @@ func withCoordinatorRetry[K, T any](
 func retryIf[T any](ctx context.Context, a Client, isTemporary func(error) bool, call func() (T, error)) (T, error) {
 	for deadline := time.Now().Add(a.CoordinatorTimeout); ; {
 		resp, err := call()
-		if !isTemporary(err) || !time.Now().Before(deadline) {
+		if !isTemporary(err) || !time.Now().Before(deadline) || backoff.Sleep(ctx, 50*time.Millisecond) != nil {
 			return resp, err
-		}
-
-		select {
-		case <-ctx.Done():
-			return resp, err
-		case <-time.After(50 * time.Millisecond):
 		}
 	}
 }

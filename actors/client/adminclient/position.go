@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/troupe-mq/troupe/protocol/backoff"
 	"github.com/troupe-mq/troupe/storage/panics"
 )
 
@@ -141,14 +142,8 @@ func awaitBounds(ctx context.Context, starts, ends func() (kadm.ListedOffsets, e
 			b.Ends, endsErr = ends()
 		}
 		err = cmp.Or(err, endsErr)
-		if !b.hasLeaderlessPartition(err) || time.Now().After(end) {
+		if !b.hasLeaderlessPartition(err) || time.Now().After(end) || backoff.Sleep(ctx, 20*time.Millisecond) != nil {
 			return b, err
-		}
-
-		select {
-		case <-ctx.Done():
-			return b, err
-		case <-time.After(20 * time.Millisecond):
 		}
 	}
 }

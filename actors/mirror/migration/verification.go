@@ -16,6 +16,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/mirror"
 	"github.com/troupe-mq/troupe/actors/mirror/diff"
 	"github.com/troupe-mq/troupe/actors/mirror/source"
+	"github.com/troupe-mq/troupe/protocol/backoff"
 	"github.com/troupe-mq/troupe/storage/panics"
 )
 
@@ -183,10 +184,8 @@ func (v *verifier) confirm(ctx context.Context, first diff.List) (diff.List, err
 	if 2*interval > maxSyncWait {
 		return first, nil
 	}
-	select {
-	case <-ctx.Done():
-		return nil, ctx.Err()
-	case <-time.After(time.Until(v.comparedAt.Add(2 * interval))):
+	if err := backoff.Sleep(ctx, time.Until(v.comparedAt.Add(2*interval))); err != nil {
+		return nil, err
 	}
 
 	var second diff.List

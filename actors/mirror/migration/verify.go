@@ -16,6 +16,7 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/mirror"
 	"github.com/troupe-mq/troupe/actors/mirror/source"
+	"github.com/troupe-mq/troupe/protocol/backoff"
 	"github.com/troupe-mq/troupe/protocol/batch"
 )
 
@@ -120,13 +121,8 @@ func isTransient(err error) bool {
 func retryRead(ctx context.Context, read func() error) error {
 	for attempt := 1; ; attempt++ {
 		err := read()
-		if !isTransient(err) || attempt == maxReadAttempts {
+		if !isTransient(err) || attempt == maxReadAttempts || backoff.Sleep(ctx, time.Second) != nil {
 			return err
-		}
-		select {
-		case <-ctx.Done():
-			return err
-		case <-time.After(time.Second):
 		}
 	}
 }

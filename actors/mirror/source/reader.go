@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/troupe-mq/troupe/protocol/backoff"
 	"github.com/troupe-mq/troupe/protocol/batch"
 )
 
@@ -85,10 +86,8 @@ func (r *Reader) fetch(ctx context.Context) (Fetched, error) {
 			return f, errors.Join(f.Err, context.DeadlineExceeded)
 		}
 
-		select {
-		case <-ctx.Done():
-			return f, errors.Join(f.Err, ctx.Err())
-		case <-time.After(readerBackoff):
+		if err := backoff.Sleep(ctx, readerBackoff); err != nil {
+			return f, errors.Join(f.Err, err)
 		}
 
 		layout, _ := r.Client.Layout(ctx, []string{r.Topic}) // On failure, retry with the previous leader.

@@ -12,6 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/troupe-mq/troupe/protocol/backoff"
 )
 
 const (
@@ -32,10 +34,8 @@ func (s *Session) DescribeTopics(ctx context.Context, names ...string) (kadm.Top
 			return all, cmp.Or(err, deniedTopicsError(all))
 		}
 
-		select {
-		case <-ctx.Done():
-			return all, ctx.Err()
-		case <-time.After(metadataPollInterval):
+		if err := backoff.Sleep(ctx, metadataPollInterval); err != nil {
+			return all, err
 		}
 	}
 }
@@ -140,10 +140,8 @@ func (s *Session) AwaitTopicLeaders(ctx context.Context, names []string) {
 			if err != nil || allHaveLeaders(resp) {
 				break
 			}
-			select {
-			case <-ctx.Done():
+			if backoff.Sleep(ctx, metadataPollInterval) != nil {
 				return
-			case <-time.After(metadataPollInterval):
 			}
 		}
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/mirror/source"
 	"github.com/troupe-mq/troupe/actors/monitoring/diagnosis"
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
+	"github.com/troupe-mq/troupe/protocol/backoff"
 	"github.com/troupe-mq/troupe/protocol/textfile"
 )
 
@@ -42,10 +43,8 @@ command is interrupted, run it again.`,
 			}
 			for err == nil && shouldWait() {
 				p.Notef("waiting: %s", cli.Sanitize(status.Blockers[0]))
-				select {
-				case <-time.After(time.Second):
-				case <-ctx.Done():
-					return ctx.Err()
+				if err := backoff.Sleep(ctx, time.Second); err != nil {
+					return err
 				}
 				status, err = e.Admin.Promote(ctx, name, o)
 			}

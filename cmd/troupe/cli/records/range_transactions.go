@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
+	"github.com/troupe-mq/troupe/protocol/backoff"
 )
 
 const (
@@ -26,10 +27,8 @@ func (r *rangeReader) awaitTransactions(ctx context.Context, timeout time.Durati
 	defer cancel()
 
 	for len(r.unstablePartitions()) > 0 {
-		select {
-		case <-ctx.Done():
+		if backoff.Sleep(ctx, transactionPollInterval) != nil {
 			return cli.Sanitize(strings.Join(r.unstablePartitions(), ", "))
-		case <-time.After(transactionPollInterval):
 		}
 
 		stable, _ := r.Admin.ListCommittedOffsets(ctx, r.topics.Names()...) // The next attempt may succeed.

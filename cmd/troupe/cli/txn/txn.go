@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
+	"github.com/troupe-mq/troupe/protocol/backoff"
 )
 
 // Command returns `troupe txn`.
@@ -253,10 +254,8 @@ func fenceProducer(ctx context.Context, s *cli.Session, open kadm.DescribedTrans
 			return err
 		}
 
-		select {
-		case <-ctx.Done():
+		if backoff.Sleep(ctx, 50*time.Millisecond) != nil {
 			return fmt.Errorf("the transaction is still completing: %w", err)
-		case <-time.After(50 * time.Millisecond):
 		}
 	}
 }

@@ -8,6 +8,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/troupe-mq/troupe/protocol/backoff"
 )
 
 // The shipments provide data for the dashboards of transactions, share groups and quotas.
@@ -52,10 +54,8 @@ func produceDemoShipments(ctx context.Context, client *kgo.Client) error {
 
 // produceDemoShipment waits for one interval and writes a transaction. It aborts one in ten.
 func produceDemoShipment(ctx context.Context, client *kgo.Client) error {
-	select {
-	case <-time.After(demoShipmentInterval):
-	case <-ctx.Done():
-		return ctx.Err()
+	if err := backoff.Sleep(ctx, demoShipmentInterval); err != nil {
+		return err
 	}
 
 	if err := client.BeginTransaction(); err != nil {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/troupe-mq/troupe/cmd/troupe/cli/apply"
 	"github.com/troupe-mq/troupe/cmd/troupe/internal/config"
+	"github.com/troupe-mq/troupe/protocol/backoff"
 	"github.com/troupe-mq/troupe/storage/objstore"
 )
 
@@ -211,9 +212,7 @@ func awaitReady(ctx context.Context, nodes []Node) error {
 
 	for _, n := range nodes {
 		for !isReady(ctx, n) {
-			select {
-			case <-time.After(readyPollInterval):
-			case <-ctx.Done():
+			if backoff.Sleep(ctx, readyPollInterval) != nil {
 				return fmt.Errorf("node %d is not ready after %s: see its log output above", n.ID, readyTimeout)
 			}
 		}

@@ -8,7 +8,8 @@ import (
 	"net/url"
 	"slices"
 	"strconv"
-	"time"
+
+	"github.com/troupe-mq/troupe/protocol/backoff"
 )
 
 // blockedPeers maps each node ID to the peers from which it is partitioned. The parent process owns
@@ -77,9 +78,7 @@ func (c *cluster) pushBlockedPeers(nodes ...Node) error {
 				return err
 			}
 
-			select {
-			case <-time.After(readyPollInterval):
-			case <-ctx.Done():
+			if backoff.Sleep(ctx, readyPollInterval) != nil {
 				return fmt.Errorf("failed to send the list of blocked peers: %w", err)
 			}
 		}

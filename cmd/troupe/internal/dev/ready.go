@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/troupe-mq/troupe/protocol/adminapi"
+	"github.com/troupe-mq/troupe/protocol/backoff"
 	"github.com/troupe-mq/troupe/protocol/shell"
 )
 
@@ -169,9 +170,7 @@ func awaitLogin(ctx context.Context, nodes []Node, opts []kgo.Opt) error {
 			continue
 		}
 
-		select {
-		case <-time.After(loginPollInterval):
-		case <-ctx.Done():
+		if backoff.Sleep(ctx, loginPollInterval) != nil {
 			return err
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/troupe-mq/troupe/protocol/adminapi"
+	"github.com/troupe-mq/troupe/protocol/backoff"
 )
 
 // reset removes all faults, starts the nodes that are down and waits until all replicas are in
@@ -78,9 +79,7 @@ func retry(ctx context.Context, attempt func() error) error {
 			return nil
 		}
 
-		select {
-		case <-time.After(retryInterval):
-		case <-ctx.Done():
+		if backoff.Sleep(ctx, retryInterval) != nil {
 			return fmt.Errorf("timed out: %w", err)
 		}
 	}

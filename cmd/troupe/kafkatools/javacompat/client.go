@@ -16,6 +16,7 @@ import (
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
 	"github.com/troupe-mq/troupe/cmd/troupe/internal/configprovider"
 	"github.com/troupe-mq/troupe/cmd/troupe/internal/javaprops"
+	"github.com/troupe-mq/troupe/protocol/backoff"
 	"github.com/troupe-mq/troupe/protocol/configdef"
 	"github.com/troupe-mq/troupe/protocol/jaas"
 	"github.com/troupe-mq/troupe/protocol/textfile"
@@ -75,10 +76,8 @@ func retryUnreachable(ctx context.Context, wait time.Duration, dial func() (*kgo
 			return client, err
 		}
 
-		select {
-		case <-ctx.Done():
+		if backoff.Sleep(ctx, reconnectBackoff) != nil {
 			return nil, err
-		case <-time.After(reconnectBackoff):
 		}
 	}
 }

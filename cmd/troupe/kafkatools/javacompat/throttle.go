@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
+	"github.com/troupe-mq/troupe/protocol/backoff"
 )
 
 // Throttle is the --throughput limit in records per second. A negative value is unlimited.
@@ -27,10 +28,7 @@ func (t Throttle) Wait(ctx context.Context, start time.Time, index int64) bool {
 
 	due := start.Add(time.Duration(float64(index) / float64(t) * float64(time.Second)))
 	if early := time.Until(due); early > time.Millisecond { // timers are too coarse for shorter delays
-		select {
-		case <-ctx.Done():
-		case <-time.After(early):
-		}
+		return backoff.Sleep(ctx, early) == nil
 	}
 	return ctx.Err() == nil
 }

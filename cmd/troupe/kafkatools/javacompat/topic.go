@@ -10,6 +10,7 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/client/adminclient"
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
+	"github.com/troupe-mq/troupe/protocol/backoff"
 )
 
 // topicPollInterval is the delay between Metadata requests during topic creation.
@@ -38,14 +39,8 @@ func AwaitTopic(ctx context.Context, k *kgo.Client, topic string, timeout time.D
 			session := &cli.Session{Client: k, Admin: adminclient.New(k)}
 			session.AwaitTopicLeaders(ctx, []string{topic})
 		}
-		if !kerr.IsRetriable(err) {
+		if !kerr.IsRetriable(err) || backoff.Sleep(ctx, topicPollInterval) != nil {
 			return
-		}
-
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(topicPollInterval):
 		}
 	}
 }
