@@ -78,9 +78,18 @@ func (g *Group) CoordinatorAddress() string {
 
 // DescribeAnyGroup returns the state and members of a group. On failure, the group has only a name.
 func (cl Client) DescribeAnyGroup(ctx context.Context, name string) (*Group, error) {
-	g := &Group{Name: name}
-	cl.DescribeAnyGroups(ctx, g)
+	g := cl.DescribeNamedGroups(ctx, name)[0]
 	return g, g.Err
+}
+
+// DescribeNamedGroups returns the state and members of each group, or its Err.
+func (cl Client) DescribeNamedGroups(ctx context.Context, names ...string) []*Group {
+	all := make([]*Group, len(names))
+	for i, name := range names {
+		all[i] = &Group{Name: name}
+	}
+	cl.DescribeAnyGroups(ctx, all...)
+	return all
 }
 
 // DescribeAnyGroups sets the state and members of each group, or its Err.

@@ -72,12 +72,7 @@ func (g *Group) Lags(bounds func(topic string, partition int32) (start, end int6
 func (cl Client) LoadOffsetLags(ctx context.Context, names []string) (map[string][]PartitionLag, error) {
 	cl.CoordinatorTimeout = 0
 
-	all := make([]*Group, len(names))
-	for i, name := range names {
-		all[i] = &Group{Name: name}
-	}
-
-	cl.DescribeAnyGroups(ctx, all...)
+	all := cl.DescribeNamedGroups(ctx, names...)
 	groupErr := cl.LoadCommittedAndLosses(ctx, all...)
 	bounds, boundsErr := cl.ListAuthorizedBounds(ctx, Topics(all...))
 

@@ -78,7 +78,7 @@ func (g *groupsOptions) resetOffsets(c *cobra.Command) error {
 	request.Topics = slices.Compact(slices.Sorted(slices.Values(request.Topics)))
 
 	err = g.request(c, func(ctx context.Context, s *cli.Session) error {
-		all := groups.DescribeAll(ctx, s, slices.Compact(slices.Sorted(slices.Values(g.groups))))
+		all := s.Admin.DescribeNamedGroups(ctx, slices.Compact(slices.Sorted(slices.Values(g.groups)))...)
 		request.Lookups = s.Admin.LookUpResets(ctx, request, all...)
 		byName := map[string]*adminclient.Group{}
 		for _, group := range all {
@@ -128,7 +128,7 @@ func (g *groupsOptions) newResetPrinter(out io.Writer) (show func(string, groups
 func (g *groupsOptions) resetGroup(
 	ctx context.Context, s *cli.Session, group *adminclient.Group, request adminclient.ResetRequest,
 ) ([]groups.ResetRow, error) {
-	plan, err := groups.PlanDescribedReset(ctx, s, group, request)
+	plan, err := groups.PlanReset(ctx, s, group, request)
 	if err != nil {
 		return nil, err
 	}

@@ -180,7 +180,7 @@ func newGroupReport(g *adminclient.Group, lag []LagRow) *groupReport {
 func Describe(
 	ctx context.Context, s *cli.Session, names []string, detail LagDetail, found func(*adminclient.Group, []LagRow),
 ) error {
-	all := DescribeAll(ctx, s, names)
+	all := s.Admin.DescribeNamedGroups(ctx, names...)
 	lags := loadLags(ctx, s, all, detail)
 
 	var results []cli.Result
@@ -191,16 +191,6 @@ func Describe(
 		}
 	}
 	return cli.JoinFailures(results)
-}
-
-// DescribeAll returns the state and members of each group, or its Err.
-func DescribeAll(ctx context.Context, s *cli.Session, names []string) []*adminclient.Group {
-	all := make([]*adminclient.Group, len(names))
-	for i, name := range names {
-		all[i] = &adminclient.Group{Name: name}
-	}
-	s.Admin.DescribeAnyGroups(ctx, all...)
-	return all
 }
 
 func describeCommand(t *cli.Tool) *cobra.Command {
@@ -262,7 +252,7 @@ func deleteCommand(t *cli.Tool) *cobra.Command {
 		RunE: t.WithSession(func(ctx context.Context, s *cli.Session, args []string) error {
 			if a.PlanOnly() {
 				var all []cli.Result
-				for _, g := range DescribeAll(ctx, s, args) {
+				for _, g := range s.Admin.DescribeNamedGroups(ctx, args...) {
 					action := cli.IfElse(len(g.Members) == 0, "would be deleted",
 						"would be rejected, has members: "+strings.Join(MemberLabels(g.Members...), ", "))
 					all = append(all, cli.NewResult(g.Name, action, g.Err, ""))

@@ -97,7 +97,8 @@ func (r *resetOptions) run(ctx context.Context, s *cli.Session, name string) err
 	if err != nil {
 		return err
 	}
-	g, plan, err := PlanReset(ctx, s, name, request)
+	g := s.Admin.DescribeNamedGroups(ctx, name)[0]
+	plan, err := PlanReset(ctx, s, g, request)
 	if err != nil {
 		return err
 	}
@@ -181,18 +182,10 @@ func (r *resetOptions) request(
 	return req, nil
 }
 
-// PlanReset describes a group and plans its reset. It fails if any partition is unavailable. The
-// group must exist only if the request selects its committed topics; otherwise the commit creates it.
+// PlanReset plans the reset of a described group. It fails if any partition is unavailable. The
+// group must exist only if the request selects its committed topics; otherwise the commit creates
+// it.
 func PlanReset(
-	ctx context.Context, s *cli.Session, name string, r adminclient.ResetRequest,
-) (*adminclient.Group, adminclient.ResetPlan, error) {
-	g := DescribeAll(ctx, s, []string{name})[0]
-	plan, err := PlanDescribedReset(ctx, s, g, r)
-	return g, plan, err
-}
-
-// PlanDescribedReset is like PlanReset for a result of DescribeAll.
-func PlanDescribedReset(
 	ctx context.Context, s *cli.Session, g *adminclient.Group, r adminclient.ResetRequest,
 ) (adminclient.ResetPlan, error) {
 	needsOffsets := r.AllTopics && r.Offsets == nil
