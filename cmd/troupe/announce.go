@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/troupe-mq/troupe/actors/broker"
+	"github.com/troupe-mq/troupe/cmd/troupe/cli"
 	"github.com/troupe-mq/troupe/cmd/troupe/internal/config"
 	"github.com/troupe-mq/troupe/protocol/backoff"
 	"github.com/troupe-mq/troupe/protocol/shell"
@@ -49,7 +50,7 @@ func announceReady(c *config.Config, addrs broker.Addresses, log *slog.Logger) {
 		kafka[i] = l.Advertised
 	}
 
-	if !isTerminal(os.Stderr) || c.LogFormat == "json" {
+	if !cli.IsTerminal(os.Stderr) || c.LogFormat == "json" {
 		log.Info("ready for clients", "kafka", strings.Join(kafka, ","), "http", addrs.HTTP,
 			"schema_registry", addrs.RegistryURL, "event", "node.ready")
 		return
@@ -81,10 +82,4 @@ func quickStartHelp(address string) string {
 	self := shell.Quote(os.Args[0])
 	return fmt.Sprintf("  %s produce greetings hello%s     # produce a message\n"+
 		"  %s consume greetings --exit%s    # consume it\n", self, brokersFlag, self, brokersFlag)
-}
-
-// isTerminal reports whether f is a character device, such as a terminal.
-func isTerminal(f *os.File) bool {
-	info, err := f.Stat()
-	return err == nil && info.Mode()&os.ModeCharDevice != 0
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/broker/faultinject"
 	"github.com/troupe-mq/troupe/actors/monitoring/cgroup"
 	"github.com/troupe-mq/troupe/actors/tiering"
+	"github.com/troupe-mq/troupe/cmd/troupe/cli"
 	"github.com/troupe-mq/troupe/cmd/troupe/internal/config"
 	"github.com/troupe-mq/troupe/cmd/troupe/internal/dev"
 	"github.com/troupe-mq/troupe/cmd/troupe/internal/resources"
@@ -271,7 +272,7 @@ func (f *devFlags) setUpSecurity() (err error) {
 
 // useColor reports whether f is a terminal and NO_COLOR is unset (no-color.org).
 func useColor(f *os.File) bool {
-	return isTerminal(f) && os.Getenv("NO_COLOR") == ""
+	return cli.IsTerminal(f) && os.Getenv("NO_COLOR") == ""
 }
 
 // nodeDirPattern matches the directories that troupe dev creates, but not copies such as node-1.old.

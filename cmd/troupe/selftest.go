@@ -4,12 +4,10 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"net/http"
 	"os"
 	"slices"
 	"strings"
-	"text/tabwriter"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -107,17 +105,8 @@ func (a adminClient) checkClock(ctx context.Context, node string) selftest.Resul
 }
 
 func printSelfTest(c *cobra.Command, all []selftest.Result, asJSON bool) error {
-	if asJSON {
-		if err := printJSON(c, all); err != nil {
-			return err
-		}
-	} else {
-		w := tabwriter.NewWriter(c.OutOrStdout(), 0, 0, 2, ' ', 0)
-		fmt.Fprintln(w, "TEST\tSUBJECT\tRESULT\tMEASURED")
-		for _, r := range all {
-			fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", r.Test, r.Subject, r.Result, r.Measured)
-		}
-		w.Flush()
+	if err := cli.NewPrinter(c, ifElse(asJSON, "json", "text")).PrintRows(all); err != nil {
+		return runtimeError{err}
 	}
 
 	if slices.ContainsFunc(all, func(r selftest.Result) bool { return !r.Passed() }) {

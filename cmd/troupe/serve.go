@@ -28,6 +28,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/telemetry"
 	"github.com/troupe-mq/troupe/actors/telemetry/otlp"
 	"github.com/troupe-mq/troupe/actors/transport"
+	"github.com/troupe-mq/troupe/cmd/troupe/cli"
 	"github.com/troupe-mq/troupe/cmd/troupe/internal/config"
 	"github.com/troupe-mq/troupe/cmd/troupe/internal/resources"
 	"github.com/troupe-mq/troupe/protocol/recordcodec"
@@ -396,7 +397,7 @@ func newStderrQueue(c *config.Config) (*logqueue.Queue, *slog.LevelVar) {
 	_ = level.UnmarshalText([]byte(c.LogLevel)) // validated by config.Load
 
 	o := &slog.HandlerOptions{Level: level, ReplaceAttr: formatLogAttr}
-	text := c.LogFormat == "text" || (c.LogFormat == "auto" && isTerminal(os.Stderr))
+	text := c.LogFormat == "text" || (c.LogFormat == "auto" && cli.IsTerminal(os.Stderr))
 	var h slog.Handler = slog.NewJSONHandler(os.Stderr, o)
 	if text {
 		h = slog.NewTextHandler(os.Stderr, o)

@@ -88,3 +88,11 @@ func clusterAddress(c *cobra.Command) (string, error) {
 	_, err = t.useLocalNode(s)
 	return s["bootstrap.servers"], err
 }
+
+// PrintOutcome prints the results of a plan or of its execution, and returns the command's error.
+func (p *Printer) PrintOutcome(a Approval, all ...Result) error {
+	if a.PlanOnly() {
+		return errors.Join(p.PrintResults(all), a.FinishPlan())
+	}
+	return p.PrintResults(all)
+}

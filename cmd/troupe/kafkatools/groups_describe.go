@@ -70,7 +70,7 @@ func (d *groupDescription) printState(w *tabwriter.Writer, verbose bool) {
 	coordinator := fmt.Sprintf("%s  (%d)", d.CoordinatorAddress(), d.Coordinator.NodeID)
 	printRow(w, slices.Concat(
 		[]any{d.Name, coordinator, cmp.Or(d.Assignor, "-"), d.State},
-		cellsIf(verbose, numberOrDash(d.Epoch), numberOrDash(d.AssignmentEpoch)),
+		cellsIf(verbose, cli.FormatCell(d.Epoch), cli.FormatCell(d.AssignmentEpoch)),
 		[]any{len(d.Members)},
 	)...)
 }
@@ -93,8 +93,8 @@ func (d *groupDescription) printMembers(w *tabwriter.Writer, verbose bool) {
 			[]any{d.Name, m.ID},
 			cellsIf(named, instance),
 			[]any{m.Host, cmp.Or(m.Client, "-"), m.NumAssigned()},
-			cellsIf(verbose, numberOrDash(m.Epoch), formatPartitions(m.Assigned),
-				numberOrDash(d.AssignmentEpoch), formatPartitions(m.Target)),
+			cellsIf(verbose, cli.FormatCell(m.Epoch), formatPartitions(m.Assigned),
+				cli.FormatCell(d.AssignmentEpoch), formatPartitions(m.Target)),
 			cellsIf(mixed, upgraded),
 		)...)
 	}
@@ -112,8 +112,8 @@ func (d *groupDescription) hasMemberWithProtocol(classic bool) bool {
 func formatPartitions(set kadm.TopicsSet) string {
 	var topics []string
 	for _, t := range set.Sorted() {
-		if numbers := strings.Trim(fmt.Sprint(t.Partitions), "[]"); numbers != "" {
-			topics = append(topics, t.Topic+":"+strings.ReplaceAll(numbers, " ", ","))
+		if numbers := joinIDs(t.Partitions); numbers != "" {
+			topics = append(topics, t.Topic+":"+numbers)
 		}
 	}
 	return cmp.Or(strings.Join(topics, ";"), "-")
@@ -139,16 +139,9 @@ func (d *groupDescription) printOffsets(w *tabwriter.Writer, verbose bool) {
 		}
 		printRow(w, slices.Concat(
 			[]any{d.Name, p.Topic, p.Partition},
-			cellsIf(verbose, numberOrDash(p.Epoch)),
-			[]any{numberOrDash(p.Committed), numberOrDash(p.End), numberOrDash(p.Lag)},
+			cellsIf(verbose, cli.FormatCell(p.Epoch)),
+			[]any{cli.FormatCell(p.Committed), cli.FormatCell(p.End), cli.FormatCell(p.Lag)},
 			[]any{cmp.Or(p.Member, "-"), host, clientID},
 		)...)
 	}
-}
-
-func numberOrDash[N int32 | int64](n *N) string {
-	if n == nil {
-		return "-"
-	}
-	return fmt.Sprint(*n)
 }

@@ -133,17 +133,12 @@ func topicNames(all []kadm.TopicDetail) (names []string) {
 
 // joinItemErrors returns an error that names each failed item, or nil if all succeeded.
 func joinItemErrors[T any](all []T, of func(T) (name, message string, err error)) error {
-	var failure []error
+	var results []cli.Result
 	for _, one := range all {
-		if name, message, err := of(one); err != nil {
-			failure = append(failure, fmt.Errorf("%s: %s", cli.Sanitize(name), cli.DescribeError(err, message)))
-		}
+		name, message, err := of(one)
+		results = append(results, cli.NewResult(name, "", err, message))
 	}
-
-	if failure == nil {
-		return nil
-	}
-	return cli.Failure{Err: errors.Join(failure...)}
+	return cli.JoinFailures(results)
 }
 
 func (t *topicsOptions) createTopic(ctx context.Context, r *session) error {

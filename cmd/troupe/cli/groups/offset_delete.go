@@ -34,10 +34,7 @@ func offsetDeleteCommand(t *cli.Tool) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if a.PlanOnly() {
-				return errors.Join(s.PrintResults(all), a.FinishPlan())
-			}
-			return s.PrintResults(all)
+			return s.PrintOutcome(a, all...)
 		}),
 	}
 

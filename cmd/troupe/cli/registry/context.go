@@ -148,7 +148,7 @@ func (r *registry) contextDeleteCommand() *cobra.Command {
 				}
 				all = append(all, newResult(name, d.resultText(), err))
 			}
-			return s.printOutcome(d.Approval, all...)
+			return s.PrintOutcome(d.Approval, all...)
 		}),
 	}
 	d.AddFlags(c)

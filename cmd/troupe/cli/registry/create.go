@@ -67,7 +67,7 @@ func (o *createOptions) registerSchema(ctx context.Context, s *session, subject 
 
 	registered, err := s.findByContent(ctx, subject, o.schema)
 	if err != nil {
-		return cli.Failf("schema registered with ID %d, but its version lookup failed: %s", id, describeError(err))
+		return cli.Failf("schema registered with ID %d, but its version lookup failed: %s", id, DescribeError(err))
 	}
 
 	row := schemaRow{Subject: subject, Version: registered.Version, ID: id, Type: o.schema.Type.String()}

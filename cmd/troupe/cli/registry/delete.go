@@ -48,17 +48,9 @@ func (d *deleteOptions) execute(remove func(sr.DeleteHow) error) error {
 
 	deleted := err == nil || hasErrorCode(err, sr.ErrSubjectSoftDeleted, sr.ErrSchemaVersionSoftDeleted)
 	if err = remove(sr.HardDelete); err != nil && deleted {
-		return errors.New("soft-deleted, but permanent deletion failed: " + describeError(err))
+		return errors.New("soft-deleted, but permanent deletion failed: " + DescribeError(err))
 	}
 	return err
-}
-
-// printOutcome prints the results or the plan and returns the command's error.
-func (s *session) printOutcome(a cli.Approval, all ...cli.Result) error {
-	if a.PlanOnly() {
-		return errors.Join(s.PrintResults(all), a.FinishPlan())
-	}
-	return s.PrintResults(all)
 }
 
 func (r *registry) subjectDeleteCommand() *cobra.Command {
@@ -85,7 +77,7 @@ func (r *registry) subjectDeleteCommand() *cobra.Command {
 					d.resultText(), len(versions), cli.IfElse(len(versions) == 1, "version", "versions"))
 				return newResult(subject, action, err)
 			})
-			return s.printOutcome(d.Approval, all...)
+			return s.PrintOutcome(d.Approval, all...)
 		}),
 	}
 	d.addDeleteFlags(c)
@@ -115,7 +107,7 @@ func (r *registry) schemaDeleteCommand() *cobra.Command {
 					return s.DeleteSchema(ctx, args[0], found.Version, how)
 				})
 			}
-			return s.printOutcome(d.Approval,
+			return s.PrintOutcome(d.Approval,
 				newResult(args[0], fmt.Sprintf("version %d (id %d) %s", found.Version, found.ID, d.resultText()), err))
 		}),
 	}

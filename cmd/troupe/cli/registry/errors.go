@@ -43,9 +43,9 @@ var hintsByStatus = map[int]string{
 	http.StatusConflict:         "`troupe registry compatibility-level get` shows the required level",
 }
 
-// describeError formats a request error with a remedy. It omits the URL, which may contain
+// DescribeError formats a request error with a remedy. It omits the URL, which may contain
 // credentials.
-func describeError(err error) string {
+func DescribeError(err error) string {
 	if resp, ok := errors.AsType[*sr.ResponseError](err); ok {
 		return describeResponseError(resp)
 	}
@@ -94,16 +94,13 @@ func describeResponseError(resp *sr.ResponseError) string {
 	return text
 }
 
-// DescribeError formats the error of a registry request for the commands of other packages.
-func DescribeError(err error) string { return describeError(err) }
-
 // requestFailure converts a registry request error to a cli.Failure.
-func requestFailure(err error) error { return cli.Failure{Err: errors.New(describeError(err))} }
+func requestFailure(err error) error { return cli.Failure{Err: errors.New(DescribeError(err))} }
 
 // newResult returns a result that reports action on success, or describes err on failure.
 func newResult(name, action string, err error) cli.Result {
 	if err != nil {
-		return cli.Result{Name: name, Result: "failed", Error: describeError(err)}
+		return cli.Result{Name: name, Result: "failed", Error: DescribeError(err)}
 	}
 	return cli.Result{Name: name, Result: action}
 }

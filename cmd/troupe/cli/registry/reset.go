@@ -35,7 +35,7 @@ func (r *registry) settingResetCommand(k setting) *cobra.Command {
 			progress := s.NewProgress("processed", len(found), "subjects")
 			all := cli.Map(ctx, concurrentChanges(includeGlobal), progress, found,
 				func(ctx context.Context, item resetPlan) cli.Result { return k.applyReset(ctx, s, item, a.PlanOnly()) })
-			return s.printOutcome(a, all...)
+			return s.PrintOutcome(a, all...)
 		}),
 	}
 

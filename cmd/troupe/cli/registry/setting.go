@@ -248,7 +248,7 @@ func (r *registry) settingSetCommand(k setting) *cobra.Command {
 					}
 					return k.setValue(ctx, s, subject, value)
 				})
-			return s.printOutcome(a, all...)
+			return s.PrintOutcome(a, all...)
 		}),
 	}
 

@@ -117,7 +117,7 @@ type endpointError struct {
 
 func (e endpointError) Error() string {
 	// The hint names the destination's flag, which would mislead for the source.
-	return e.request + ": " + strings.TrimSuffix(describeError(e.cause), addressHint)
+	return e.request + ": " + strings.TrimSuffix(DescribeError(e.cause), addressHint)
 }
 
 // Unwrap returns the client's error.

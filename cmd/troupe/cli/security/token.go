@@ -3,7 +3,6 @@ package security
 import (
 	"context"
 	"encoding/base64"
-	"errors"
 	"strings"
 	"time"
 
@@ -223,13 +222,10 @@ func tokenExpireCommand(t *cli.Tool) *cobra.Command {
 				results, err = expireUserTokens(ctx, s, &a, parsePrincipals(owners))
 			}
 
-			switch {
-			case err != nil:
+			if err != nil {
 				return err
-			case a.PlanOnly():
-				return errors.Join(s.PrintResults(results), a.FinishPlan())
 			}
-			return s.PrintResults(results)
+			return s.PrintOutcome(a, results...)
 		}),
 	}
 
