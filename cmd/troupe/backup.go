@@ -311,9 +311,7 @@ func printBackupResult(p *cli.Printer, e adminapi.BackupEvent, outcome string) e
 	for _, problem := range report.Problems {
 		fmt.Fprintln(p.Out, cli.Sanitize(problem))
 	}
-	for _, warning := range report.Warnings {
-		p.Notef("warning: %s", cli.Sanitize(warning))
-	}
+	printBackupWarnings(p, report)
 	if failure != nil {
 		return failure
 	}

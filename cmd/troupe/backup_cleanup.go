@@ -82,9 +82,7 @@ func requestCleanup(c *cobra.Command, a *adminClient, p *cli.Printer, q url.Valu
 		return runtimeError{errors.New(cli.Sanitize(last.Error))}
 	}
 
-	for _, warning := range last.Report.Warnings {
-		p.Notef("warning: %s", cli.Sanitize(warning))
-	}
+	printBackupWarnings(p, last.Report)
 	if p.JSON {
 		return p.PrintJSON(last.Report.Cleanup)
 	}

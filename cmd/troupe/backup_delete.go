@@ -44,7 +44,7 @@ a confirmation or --accept-data-loss.`,
 			losesLastCopy := len(plan.LastCopies) > 0
 			apply, err := approval.confirm(c, losesLastCopy, "These topics will have no backup. Type %q to continue")
 			if !apply {
-				printDeletionWarnings(p, plan)
+				printBackupWarnings(p, plan)
 				return err
 			}
 
@@ -64,7 +64,7 @@ a confirmation or --accept-data-loss.`,
 			}
 
 			fmt.Fprintf(p.Out, "deleted restore points: %d\n", len(result.Deleted))
-			printDeletionWarnings(p, result)
+			printBackupWarnings(p, result)
 			return nil
 		},
 	}
@@ -104,7 +104,7 @@ func printBackupDeletion(p *cli.Printer, plan *adminapi.BackupReport) {
 	}
 }
 
-func printDeletionWarnings(p *cli.Printer, report *adminapi.BackupReport) {
+func printBackupWarnings(p *cli.Printer, report *adminapi.BackupReport) {
 	for _, warning := range report.Warnings {
 		p.Notef("warning: %s", cli.Sanitize(warning))
 	}

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"io"
 	"net/http"
 	"os/signal"
 	"slices"
@@ -72,8 +73,7 @@ func verifyOnline(ctx context.Context, node *adminClient, r *storagecmd.Report) 
 }
 
 func markRestoredCommand() *cobra.Command {
-	var dir string
-	c := &cobra.Command{
+	return markCommand(storagecmd.MarkRestored, &cobra.Command{
 		Use:   "mark-restored",
 		Short: "Mark a data directory as restored from a full-cluster backup",
 		Long: `Mark a stopped node's data directory as restored from a backup of the whole cluster. Without the mark, the nodes detect
@@ -82,22 +82,11 @@ Records acknowledged after the earliest disk backup may be lost.
 
 Do not use this command if you restored only some nodes. Those nodes are rebuilt from their peers.`,
 		Example: "  troupe storage mark-restored --dir ./data",
-		Args:    cobra.NoArgs,
-	}
-
-	c.Flags().StringVar(&dir, "dir", "data", "data directory of a stopped node")
-	c.RunE = func(c *cobra.Command, _ []string) error {
-		if err := storagecmd.MarkRestored(dir, c.OutOrStdout()); err != nil {
-			return runtimeError{err}
-		}
-		return nil
-	}
-	return c
+	})
 }
 
 func unmarkCloneCommand() *cobra.Command {
-	var dir string
-	c := &cobra.Command{
+	return markCommand(storagecmd.UnmarkClone, &cobra.Command{
 		Use:   "unmark-clone",
 		Short: "Let a node start on a data directory that was rejected as a clone",
 		Long: `Remove the mark that a node leaves in its data directory when the cluster rejects it as a copy of a
@@ -106,12 +95,15 @@ running member. No data is changed.
 First stop the other process permanently. Prefer its directory if it still exists, because this copy lacks
 later writes.`,
 		Example: "  troupe storage unmark-clone --dir ./data",
-		Args:    cobra.NoArgs,
-	}
+	})
+}
 
-	c.Flags().StringVar(&dir, "dir", "data", "data directory of a stopped node")
+// markCommand completes a command that changes a mark in the data directory of a stopped node.
+func markCommand(change func(dir string, out io.Writer) error, c *cobra.Command) *cobra.Command {
+	dir := c.Flags().String("dir", "data", "data directory of a stopped node")
+	c.Args = cobra.NoArgs
 	c.RunE = func(c *cobra.Command, _ []string) error {
-		if err := storagecmd.UnmarkClone(dir, c.OutOrStdout()); err != nil {
+		if err := change(*dir, c.OutOrStdout()); err != nil {
 			return runtimeError{err}
 		}
 		return nil
