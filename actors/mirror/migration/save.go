@@ -7,12 +7,12 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
-	"runtime"
 	"strings"
 
 	"github.com/troupe-mq/troupe/actors/mirror"
 	"github.com/troupe-mq/troupe/actors/mirror/source"
 	"github.com/troupe-mq/troupe/protocol/batch"
+	"github.com/troupe-mq/troupe/storage/dirsync"
 )
 
 // SavedRecord is one JSON line in a file of divergent records. Byte slices are encoded in base64.
@@ -158,18 +158,7 @@ func saveFile(dir, pattern string, write func(*json.Encoder) error) error {
 	}
 
 	return errors.Join(os.Rename(file.Name(), strings.TrimSuffix(file.Name(), partialSuffix)),
-		syncDir(dir), syncDir(filepath.Join(dir, "..")))
-}
-
-func syncDir(path string) error {
-	if runtime.GOOS == "windows" { // Directories cannot be synced.
-		return nil
-	}
-	dir, err := os.Open(path)
-	if err != nil {
-		return err
-	}
-	return errors.Join(dir.Sync(), dir.Close())
+		dirsync.Entries(dir), dirsync.Entries(filepath.Join(dir, "..")))
 }
 
 func savePartition(
