@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"math"
 	"math/rand/v2"
-	"slices"
 	"sync"
 	"time"
 
@@ -62,12 +61,7 @@ func (c *cluster) startDemo() (stop func()) {
 func (c *cluster) runDemoClient(
 	ctx context.Context, work func(context.Context, *kgo.Client) error, opts []kgo.Opt,
 ) error {
-	login, err := c.options.Secure.adminOptions()
-	if err != nil {
-		return err
-	}
-
-	client, err := kgo.NewClient(slices.Concat(login, opts)...)
+	client, err := c.newKafkaClient(c.nodes[0], opts...)
 	if err != nil {
 		return err
 	}

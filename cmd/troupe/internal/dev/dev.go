@@ -221,16 +221,22 @@ func awaitReady(ctx context.Context, nodes []Node) error {
 }
 
 func isReady(ctx context.Context, n Node) bool {
-	r, err := http.NewRequestWithContext(ctx, http.MethodGet,
-		fmt.Sprintf("http://127.0.0.1:%d/readyz", n.Port+httpPortOffset), nil)
-	if err != nil {
-		return false
-	}
-
-	resp, err := http.DefaultClient.Do(r)
+	resp, err := n.request(ctx, http.MethodGet, "/readyz", "")
 	if err != nil {
 		return false
 	}
 	defer resp.Body.Close()
 	return resp.StatusCode == http.StatusOK
+}
+
+// request sends a request to the node's HTTP listener. The bearer token may be empty.
+func (n Node) request(ctx context.Context, method, path, token string) (*http.Response, error) {
+	r, err := http.NewRequestWithContext(ctx, method, n.httpURL()+path, nil)
+	if err != nil {
+		return nil, err
+	}
+	if token != "" {
+		r.Header.Set("Authorization", "Bearer "+token)
+	}
+	return http.DefaultClient.Do(r)
 }

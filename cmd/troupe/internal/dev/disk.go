@@ -42,21 +42,14 @@ func queryAdminAPI(ctx context.Context, n Node, path string, result any) error {
 		return err
 	}
 
-	r, err := http.NewRequestWithContext(ctx, http.MethodGet,
-		fmt.Sprintf("http://127.0.0.1:%d%s", n.Port+httpPortOffset, path), nil)
-	if err != nil {
-		return err
-	}
-	r.Header.Set("Authorization", "Bearer "+strings.TrimSpace(string(token)))
-
-	resp, err := http.DefaultClient.Do(r)
+	resp, err := n.request(ctx, http.MethodGet, path, strings.TrimSpace(string(token)))
 	if err != nil {
 		return err
 	}
 	defer resp.Body.Close()
 
 	if resp.StatusCode != http.StatusOK {
-		return fmt.Errorf("GET %s: %s", r.URL, resp.Status)
+		return fmt.Errorf("GET %s: %s", resp.Request.URL, resp.Status)
 	}
 	return json.NewDecoder(resp.Body).Decode(result)
 }

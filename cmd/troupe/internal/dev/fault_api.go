@@ -311,16 +311,7 @@ func forwardFault(name string) func(*cluster, Node, url.Values) error {
 
 // postFault sends a fault injection request to the node.
 func (n Node) postFault(ctx context.Context, name string, q url.Values) error {
-	r, err := http.NewRequestWithContext(ctx, http.MethodPost,
-		fmt.Sprintf("http://127.0.0.1:%d/dev/%s?%s", n.Port+httpPortOffset, name, q.Encode()), nil)
-	if err != nil {
-		return err
-	}
-	if n.faultToken != "" {
-		r.Header.Set("Authorization", "Bearer "+n.faultToken)
-	}
-
-	resp, err := http.DefaultClient.Do(r)
+	resp, err := n.request(ctx, http.MethodPost, "/dev/"+name+"?"+q.Encode(), n.faultToken)
 	if err != nil {
 		return err
 	}

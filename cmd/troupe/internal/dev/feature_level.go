@@ -1,11 +1,10 @@
 package dev
 
 import (
+	"cmp"
 	"fmt"
 
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/troupe-mq/troupe/protocol/adminapi"
 	"github.com/troupe-mq/troupe/raft/metadata"
@@ -13,7 +12,7 @@ import (
 
 // raiseFeatureLevel enables this build's features in a cluster that an earlier build created. All
 // nodes run this binary, and a development cluster needs no rollback.
-func (c *cluster) raiseFeatureLevel(n Node, opts []kgo.Opt) error {
+func (c *cluster) raiseFeatureLevel(n Node) error {
 	var versions adminapi.Versions
 	if err := queryAdminAPI(c.context, n, "/version", &versions); err != nil {
 		return err
@@ -23,22 +22,15 @@ func (c *cluster) raiseFeatureLevel(n Node, opts []kgo.Opt) error {
 		return nil
 	}
 
-	client, err := kgo.NewClient(append(opts, kgo.SeedBrokers(n.kafkaAddress()))...)
+	client, err := c.newKafkaClient(n)
 	if err != nil {
 		return err
 	}
 	defer client.Close()
 
-	const upgradeOnly = 1
-	request := kmsg.NewPtrUpdateFeaturesRequest()
-	request.FeatureUpdates = []kmsg.UpdateFeaturesRequestFeatureUpdate{
-		{Feature: metadata.ClusterVersion, MaxVersionLevel: latest, UpgradeType: upgradeOnly},
-	}
-	resp, err := request.RequestWith(c.context, client)
-	if err != nil {
-		return err
-	}
-	if err := kerr.ErrorForCode(resp.ErrorCode); err != nil {
+	updated, err := kadm.NewClient(client).UpdateFeatures(c.context, false,
+		kadm.FeatureUpdate{Feature: metadata.ClusterVersion, MaxVersionLevel: latest})
+	if err := cmp.Or(err, updated[metadata.ClusterVersion].Err); err != nil {
 		return err
 	}
 

@@ -105,7 +105,7 @@ func (c *cluster) reachableNodes() (map[int][]int, error) {
 
 // describePartition returns n's metadata for the partition.
 func (c *cluster) describePartition(ctx context.Context, n Node, p topicPartition) (partitionMetadata, error) {
-	client, err := c.newKafkaClient(n)
+	client, err := c.newKafkaClient(n, kgo.ClientID(ClientID))
 	if err != nil {
 		return partitionMetadata{}, err
 	}
@@ -128,12 +128,13 @@ func (c *cluster) describePartition(ctx context.Context, n Node, p topicPartitio
 	return partitionMetadata{}, cmp.Or[error](err, kerr.UnknownTopicOrPartition)
 }
 
-func (c *cluster) newKafkaClient(n Node) (*kgo.Client, error) {
-	opts, err := c.options.Secure.adminOptions()
+// newKafkaClient returns the administrator's client of n.
+func (c *cluster) newKafkaClient(n Node, opts ...kgo.Opt) (*kgo.Client, error) {
+	login, err := c.options.Secure.adminOptions()
 	if err != nil {
 		return nil, err
 	}
-	return kgo.NewClient(append(opts, kgo.SeedBrokers(n.kafkaAddress()), kgo.ClientID(ClientID))...)
+	return kgo.NewClient(slices.Concat(login, []kgo.Opt{kgo.SeedBrokers(n.kafkaAddress())}, opts)...)
 }
 
 // moveLeader makes n the leader of the partition in q, and waits for the transfer.
@@ -186,7 +187,7 @@ func (c *cluster) requestLeadership(ctx context.Context, n Node, p topicPartitio
 	defer cancel()
 
 	// An existing client would keep sending its requests to the previous metadata leader.
-	client, err := c.newKafkaClient(n)
+	client, err := c.newKafkaClient(n, kgo.ClientID(ClientID))
 	if err != nil {
 		return err
 	}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -44,7 +43,7 @@ func (c *cluster) clusterInfo(nodes []Node) (info ClusterInfo) {
 		info.Nodes = append(info.Nodes, NodeInfo{
 			ID:       n.ID,
 			Kafka:    n.kafkaAddress(),
-			HTTP:     fmt.Sprintf("http://127.0.0.1:%d", n.Port+httpPortOffset),
+			HTTP:     n.httpURL(),
 			PID:      c.children[n.ID].cmd.Process.Pid,
 			Registry: n.RegistryURL,
 		})
@@ -62,14 +61,11 @@ func (c *cluster) clusterInfo(nodes []Node) (info ClusterInfo) {
 
 func (n Node) kafkaAddress() string { return fmt.Sprintf("127.0.0.1:%d", n.Port) }
 
+func (n Node) httpURL() string { return fmt.Sprintf("http://127.0.0.1:%d", n.Port+httpPortOffset) }
+
 // prepare waits until clients can write to all nodes, applies the file, raises the feature level
 // and creates the initial topics on all nodes.
 func (c *cluster) prepare(nodes []Node) error {
-	opts, err := c.options.Secure.adminOptions()
-	if err != nil {
-		return err
-	}
-
 	if err := awaitReady(c.context, nodes); err != nil {
 		return err
 	}
@@ -78,14 +74,14 @@ func (c *cluster) prepare(nodes []Node) error {
 	}
 
 	if s := c.options.Secure; s != nil && s.options.SASL {
-		loginOpts := opts
+		var loginOpts []kgo.Opt
 
 		// Until the file is applied, the nodes serve only this client ID (see PendingFileEnv).
 		if c.file != nil {
-			loginOpts = append(slices.Clone(opts), kgo.ClientID(c.file.Digest()))
+			loginOpts = append(loginOpts, kgo.ClientID(c.file.Digest()))
 		}
 		// This is not fatal, because the password may have been changed in an earlier run.
-		if err := awaitLogin(c.context, nodes, loginOpts); err != nil {
+		if err := c.awaitLogin(loginOpts...); err != nil {
 			c.out.print(fmt.Sprintf("cannot log in as the first user in %s: %v\n", s.path(usersFile), err))
 		}
 	}
@@ -94,20 +90,20 @@ func (c *cluster) prepare(nodes []Node) error {
 		if err := c.applyFile(nodes[0]); err != nil {
 			return err
 		}
-		if err := awaitLogin(c.context, nodes, opts); err != nil {
+		if err := c.awaitLogin(); err != nil {
 			return fmt.Errorf("connect after applying %s: %w", c.options.File.Path, err)
 		}
 	}
 
 	// The cluster also works at its current level, and the login above may have failed.
-	if err := c.raiseFeatureLevel(nodes[0], opts); err != nil {
+	if err := c.raiseFeatureLevel(nodes[0]); err != nil {
 		c.out.print(fmt.Sprintf("cannot raise the feature level; see troupe cluster status: %v\n", err))
 	}
 
 	if len(c.options.Topics) == 0 {
 		return nil
 	}
-	if err := createTopics(c.context, nodes[0].kafkaAddress(), c.options.Topics, opts...); err != nil {
+	if err := c.createTopics(); err != nil {
 		return err
 	}
 	return awaitMetadata(c.context, nodes)
@@ -153,12 +149,12 @@ const (
 
 // awaitLogin waits until every node accepts the credentials. The initial users are created shortly
 // after the nodes become ready, and most clients do not retry a failed login.
-func awaitLogin(ctx context.Context, nodes []Node, opts []kgo.Opt) error {
-	ctx, cancel := context.WithTimeout(ctx, loginTimeout)
+func (c *cluster) awaitLogin(opts ...kgo.Opt) error {
+	ctx, cancel := context.WithTimeout(c.context, loginTimeout)
 	defer cancel()
 
-	for len(nodes) > 0 {
-		client, err := kgo.NewClient(append(opts, kgo.SeedBrokers(nodes[0].kafkaAddress()))...)
+	for nodes := c.nodes; len(nodes) > 0; {
+		client, err := c.newKafkaClient(nodes[0], opts...)
 		if err != nil {
 			return err
 		}

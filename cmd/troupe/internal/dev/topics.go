@@ -1,7 +1,6 @@
 package dev
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"strconv"
@@ -9,7 +8,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 // Topic is a topic to create at startup.
@@ -36,15 +34,15 @@ func ParseTopics(all []string) (topics []Topic, err error) {
 }
 
 // createTopics creates the topics that do not exist yet.
-func createTopics(ctx context.Context, address string, topics []Topic, opts ...kgo.Opt) error {
-	client, err := kgo.NewClient(append(opts, kgo.SeedBrokers(address))...)
+func (c *cluster) createTopics() error {
+	client, err := c.newKafkaClient(c.nodes[0])
 	if err != nil {
 		return err
 	}
 	defer client.Close()
 
-	for _, t := range topics {
-		resp, err := kadm.NewClient(client).CreateTopic(ctx, t.Partitions, -1, nil, t.Name)
+	for _, t := range c.options.Topics {
+		resp, err := kadm.NewClient(client).CreateTopic(c.context, t.Partitions, -1, nil, t.Name)
 		if err != nil && !errors.Is(err, kerr.TopicAlreadyExists) {
 			return fmt.Errorf("topic %s: %w %s", t.Name, err, resp.ErrMessage)
 		}
