@@ -88,58 +88,48 @@ func (c *Credentials) ensurePeerCertificate() error {
 		return err
 	}
 
-	authority, err := certs.NewAuthority("troupe dev peers")
+	return c.issue("troupe dev peers", peerCAFile, peerFile, certs.Request{
+		Name: "peer", URI: certs.Member{Cluster: "dev", Node: certs.AnyNode}.URI().String(),
+	})
+}
+
+// issue writes the certificate of a new CA to caName, and then the key and certificate that it
+// issues for r to keyName.
+func (c *Credentials) issue(authorityName, caName, keyName string, r certs.Request) error {
+	authority, err := certs.NewAuthority(authorityName)
 	if err != nil {
 		return err
 	}
-	certificate, key, err := authority.Issue(certs.Request{
-		Name: "peer", URI: certs.Member{Cluster: "dev", Node: certs.AnyNode}.URI().String(),
-	})
+	certificate, key, err := authority.Issue(r)
 	if err != nil {
 		return err
 	}
 
 	ca, _ := authority.PEM()
-	if err := os.WriteFile(c.path(peerCAFile), ca, 0o600); err != nil {
+	if err := os.WriteFile(c.path(caName), ca, 0o600); err != nil {
 		return err
 	}
-	return os.WriteFile(c.path(peerFile), append(key, certificate...), 0o600)
+	return os.WriteFile(c.path(keyName), append(key, certificate...), 0o600)
 }
 
 func (c *Credentials) path(file string) string { return filepath.Join(c.dir, file) }
 
 func (c *Credentials) generate() error {
-	authority, err := certs.NewAuthority("troupe dev")
-	if err != nil {
-		return err
-	}
-	certificate, key, err := authority.Issue(certs.Request{
-		Name: "broker", Hosts: []string{"localhost", "127.0.0.1", "::1"},
-	})
-	if err != nil {
-		return err
-	}
-
 	if err := os.MkdirAll(c.dir, 0o700); err != nil {
 		return err
 	}
-	ca, _ := authority.PEM()
+	request := certs.Request{Name: "broker", Hosts: []string{"localhost", "127.0.0.1", "::1"}}
+	if err := c.issue("troupe dev", caFile, nodeFile, request); err != nil {
+		return err
+	}
+
 	users := ""
 	for _, name := range []string{"admin", "alice"} {
 		var secret [12]byte
 		rand.Read(secret[:]) // never fails
 		users += name + ":" + hex.EncodeToString(secret[:]) + "\n"
 	}
-
-	for _, f := range []struct {
-		name string
-		text []byte
-	}{{caFile, ca}, {nodeFile, append(key, certificate...)}, {usersFile, []byte(users)}} {
-		if err := os.WriteFile(c.path(f.name), f.text, 0o600); err != nil {
-			return err
-		}
-	}
-	return nil
+	return os.WriteFile(c.path(usersFile), []byte(users), 0o600)
 }
 
 // nodeSettings returns the name=value security settings for the node with the given Kafka port.
