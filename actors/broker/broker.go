@@ -166,6 +166,7 @@ func (b *Broker) startHTTP() (err error) {
 		Faults:        b.hooks.FaultHandler,
 	})
 
+	b.http.AcceptProxies(b.node.Security().Web().Proxies, c.Logger)
 	b.http.Serve(b.failOnPanic(gate.AuditDenials(api)), b.httpTLS(b.config.HTTPS), b.node.HTTPMemory())
 
 	panics.Go("HTTP server", b.fail, func() { b.watchHTTPServer(b.http) })

@@ -66,6 +66,7 @@ func (b *Broker) serveRegistry() error {
 	g := httpauth.New(o)
 
 	handler := b.hooks.Registry.NewHandler(b.node.Registry(), g)
+	b.registry.AcceptProxies(b.node.Security().Web().Proxies, b.config.Logger)
 	b.registry.ServeStreaming(g.AuditDenials(handler), b.httpTLS(b.hooks.Registry.HTTPS), b.node.HTTPMemory())
 	panics.Go("schema registry server", b.fail, func() { b.watchHTTPServer(b.registry) })
 	return nil

@@ -43,6 +43,36 @@ func connectionLimitSettings() []Setting {
 	}
 }
 
+// ProxyAddresses is the name of the setting that enables the PROXY protocol.
+const ProxyAddresses = "proxy.protocol.addresses"
+
+func proxyAddressesSetting() Setting {
+	s := listSetting(ProxyAddresses, "",
+		"Comma-separated IP addresses and CIDR ranges of load balancers, which must send a PROXY protocol header "+
+			"with the client's address. The listener prefix https selects the HTTP ports. Troupe only.")
+	s.validate = func(v Value) *protocol.Error {
+		for _, item := range v.List() {
+			if p := ParseAddressRange(item); !p.IsValid() || p.Addr().Is4In6() {
+				return v.invalid("Expected IP addresses or CIDR ranges, such as 10.0.0.0/24")
+			}
+		}
+		return nil
+	}
+	return s
+}
+
+// ParseAddressRange parses an IP address or a CIDR range. For any other text, it returns an invalid
+// prefix, which contains no address.
+func ParseAddressRange(text string) netip.Prefix {
+	if a, err := netip.ParseAddr(text); err == nil {
+		a = a.Unmap().WithZone("")
+		return netip.PrefixFrom(a, a.BitLen())
+	}
+
+	p, _ := netip.ParsePrefix(text)
+	return p
+}
+
 // refineAddressOverrides normalizes the addresses, so that AddressLimit can match them as text.
 func refineAddressOverrides(v Value) (Value, *protocol.Error) {
 	items := v.List()

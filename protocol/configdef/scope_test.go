@@ -39,7 +39,8 @@ log.cleaner.io.max.bytes.per.second log.dirs log.retention.check.interval.ms max
 max.connections max.connections.per.ip max.connections.per.ip.overrides max.incremental.fetch.session.cache.slots
 max.request.partition.size.limit mirror.aws.allowed.hosts mirror.oauth.allowed.urls node.id
 object.store.request.timeout.ms offset.metadata.max.bytes offsets.retention.check.interval.ms process.roles
-producer.id.expiration.check.interval.ms queued.max.request.bytes remote.list.offsets.request.timeout.ms
+producer.id.expiration.check.interval.ms proxy.protocol.addresses queued.max.request.bytes
+remote.list.offsets.request.timeout.ms
 remote.log.manager.copier.thread.pool.size remote.log.manager.copy.max.bytes.per.second
 remote.log.manager.fetch.max.bytes.per.second remote.log.manager.task.interval.ms remote.log.reader.threads
 replica.lag.time.max.ms replica.selector.class replication.throttle.all.enable sasl.enabled.mechanisms

@@ -7,8 +7,8 @@ import (
 )
 
 // securitySettings are the TLS and SASL settings read by actors/security/authn. The names match
-// Kafka's, except for the SASL files and the groups claim. See lookupListenerSetting for
-// per-listener overrides.
+// Kafka's, except for the SASL files, the groups claim and the proxies. See lookupListenerSetting
+// for per-listener overrides.
 var securitySettings = []Setting{
 	stringSetting("ssl.keystore.type", "", "",
 		"Keystore format: PEM, PKCS12 or JKS. If empty, the format is detected from the file."),
@@ -67,6 +67,7 @@ var securitySettings = []Setting{
 			"its token expires."),
 	intSetting("connection.failed.authentication.delay.ms", "100", "", 0,
 		"Delay before responding to a failed authentication attempt, in milliseconds."),
+	proxyAddressesSetting(),
 	urlSetting("sasl.oauthbearer.jwks.endpoint.url",
 		"URL (https, http or file) of the JWKS used to verify OAuth token signatures."),
 	longSetting("sasl.oauthbearer.jwks.endpoint.refresh.ms", "3600000", "", 1, maxLong,
@@ -143,7 +144,7 @@ func lookupListenerSetting(name string) *Setting {
 		return &dynamic
 	}
 
-	allowsListenerPrefix := hasAnyPrefix(rest, "ssl.", "sasl.", "principal.",
+	allowsListenerPrefix := hasAnyPrefix(rest, "ssl.", "sasl.", "principal.", ProxyAddresses,
 		"connections.max.reauth.ms", "connection.failed.authentication.delay.ms", "num.network.threads")
 	isClusterWide := rest == "sasl.scram.bootstrap.users.file"
 	if allowsListenerPrefix && !isClusterWide {

@@ -2,7 +2,6 @@ package server
 
 import (
 	"errors"
-	"net"
 	"time"
 )
 
@@ -18,7 +17,7 @@ var ErrUnavailable = errors.New("node is unavailable")
 // connection therefore starts with this option. It is cleared by that first response, because a
 // reset discards unsent data, and before a close that the client has caused.
 func (c *conn) setResetOnClose(reset bool) {
-	tcp, ok := c.raw.(*net.TCPConn)
+	tcp, ok := c.raw.(interface{ SetLinger(seconds int) error })
 	if !ok || !c.resetOnClose.CompareAndSwap(!reset, reset) {
 		return
 	}

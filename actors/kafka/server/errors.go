@@ -53,8 +53,12 @@ func detectWrongProtocol(head []byte) string {
 			return "received HTTP on a Kafka listener: metrics and health checks are served at http.listen"
 		}
 	}
-	if string(head) == "SSH-" {
+
+	switch string(head) {
+	case "SSH-":
 		return "received SSH on a Kafka listener"
+	case "PROX", "\r\n\r\n": // the signatures of versions 1 and 2
+		return "received a PROXY protocol header from an address that is not in proxy.protocol.addresses"
 	}
 	return ""
 }

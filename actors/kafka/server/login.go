@@ -81,7 +81,7 @@ func (c *conn) beginAuthentication() error {
 		if errors.Is(err, net.ErrClosed) { // the server has closed the connection, and logged the reason
 			return err
 		}
-		if err != io.EOF { // a port probe is not a failed handshake
+		if err != io.EOF && !isReset(err) { // a port probe is not a failed handshake
 			session.OnTLSFailure()
 		}
 		return handshakeError(err)

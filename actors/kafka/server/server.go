@@ -260,7 +260,7 @@ func Listen(o Options) (*Server, error) {
 		if err != nil {
 			return nil, errors.Join(fmt.Errorf("listen for clients (%s) on %s: %w", l.Name, l.Listen, err), s.Close())
 		}
-		s.listeners = append(s.listeners, ln)
+		s.listeners = append(s.listeners, AcceptProxies(ln, o.Security.Proxies(l.Name), o.Logger))
 	}
 	return s, nil
 }

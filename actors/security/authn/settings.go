@@ -3,6 +3,7 @@ package authn
 import (
 	"fmt"
 	"maps"
+	"net/netip"
 	"slices"
 	"strings"
 	"time"
@@ -22,6 +23,18 @@ type listenerSettings struct {
 // settingsOf returns the settings of a listener.
 func (s *Security) settingsOf(listener string) listenerSettings {
 	return listenerSettings{all: s.settings, prefixes: []string{configdef.ListenerPrefix(listener)}}
+}
+
+// Proxies returns the addresses whose connections to a listener start with a PROXY protocol header.
+func (s *Security) Proxies(listener string) (proxies []netip.Prefix) {
+	if s == nil {
+		return nil
+	}
+
+	for _, item := range s.settingsOf(listener).list(configdef.ProxyAddresses) {
+		proxies = append(proxies, configdef.ParseAddressRange(item))
+	}
+	return proxies
 }
 
 // forMechanism returns settings that prefer listener.name.LISTENER.MECHANISM.NAME.

@@ -22,7 +22,8 @@ const WebListener = "HTTPS"
 // Web authenticates HTTP clients with the same credentials as Kafka listeners. It is safe for
 // concurrent use.
 type Web struct {
-	TLS *tls.Config // nil if connections are not encrypted
+	TLS     *tls.Config    // nil if connections are not encrypted
+	Proxies []netip.Prefix // see Security.Proxies
 
 	listener       *Listener
 	verifyPassword passwordVerifier
@@ -47,7 +48,7 @@ func (s *Security) configureWeb(encrypted bool) error {
 	}
 
 	verify, err := l.newPasswordVerifier(in)
-	s.web = &Web{TLS: l.TLS, listener: l, verifyPassword: verify}
+	s.web = &Web{TLS: l.TLS, Proxies: s.Proxies(WebListener), listener: l, verifyPassword: verify}
 	return err
 }
 

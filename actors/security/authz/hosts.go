@@ -2,7 +2,8 @@ package authz
 
 import (
 	"net/netip"
-	"strings"
+
+	"github.com/troupe-mq/troupe/protocol/configdef"
 )
 
 // hostPattern matches one address, a CIDR range (KIP-1276) or all hosts. The zero value matches
@@ -18,18 +19,7 @@ func parseHostPattern(s string) hostPattern {
 	if s == Wildcard {
 		return hostPattern{wildcard: true}
 	}
-
-	if strings.Contains(s, "/") {
-		net, _ := netip.ParsePrefix(s)
-		return hostPattern{net: net}
-	}
-
-	a, err := netip.ParseAddr(s)
-	if err != nil {
-		return hostPattern{}
-	}
-	a = a.Unmap().WithZone("")
-	return hostPattern{net: netip.PrefixFrom(a, a.BitLen())}
+	return hostPattern{net: configdef.ParseAddressRange(s)}
 }
 
 // contains reports whether a matches the pattern.

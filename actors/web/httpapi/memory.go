@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"strings"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/troupe-mq/troupe/actors/internal/reqmem"
@@ -98,7 +99,10 @@ func (c *meteredConn) handshake(encrypted *tls.Conn) bool {
 	if notTLS, ok := errors.AsType[tls.RecordHeaderError](err); ok && notTLS.Conn != nil {
 		_, _ = io.WriteString(c.raw, "HTTP/1.0 400 Bad Request\r\n\r\nClient sent an HTTP request to an HTTPS server.\n")
 	}
-	c.raw.listener.log.Printf("%s from %s: %v", handshakeErrorPrefix, c.RemoteAddr(), err)
+	isPortProbe := errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET)
+	if !isPortProbe {
+		c.raw.listener.log.Printf("%s from %s: %v", handshakeErrorPrefix, c.RemoteAddr(), err)
+	}
 	return false
 }
 

@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"net/netip"
 	"time"
 
 	"github.com/troupe-mq/troupe/actors/kafka/server"
@@ -57,6 +58,11 @@ func Listen(address string, log *slog.Logger) (*Server, error) {
 
 // Address returns the bound address.
 func (s *Server) Address() net.Addr { return s.listener.Addr() }
+
+// AcceptProxies applies server.AcceptProxies to the listener. It must be called before Serve.
+func (s *Server) AcceptProxies(proxies []netip.Prefix, log *slog.Logger) {
+	s.listener.Listener = server.AcceptProxies(s.listener.Listener, proxies, log)
+}
 
 // Serve serves requests in a new goroutine until Close. It uses TLS if tlsConfig is not nil.
 func (s *Server) Serve(h http.Handler, tlsConfig *tls.Config, memory server.HTTPMemory) {
