@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"io"
-	"net"
 	"net/http"
 	"net/url"
 	"os"
@@ -123,24 +122,21 @@ func (a *adminClient) request(ctx context.Context, method, path string, q url.Va
 		}
 		e.body = a.body
 
-		resp, err := e.request(ctx, method, path)
-		if err == nil {
-			return resp, nil
+		for attempt := 1; ; attempt++ {
+			resp, err := e.request(ctx, method, path)
+			if err == nil {
+				return resp, nil
+			}
+			if ctx.Err() != nil || !e.canRepeat(method, err) {
+				return nil, runtimeError{err}
+			}
+			if !cli.IsConnectionClosed(err) || attempt == cli.MaxConnectAttempts {
+				failures = append(failures, err)
+				break
+			}
 		}
-		if ctx.Err() != nil || !canFailOver(method, err) {
-			return nil, runtimeError{err}
-		}
-		failures = append(failures, err)
 	}
 	return nil, runtimeError{errors.Join(failures...)}
-}
-
-// canFailOver reports whether a failed request was never sent, or is a read that received no response.
-func canFailOver(method string, err error) bool {
-	op, ok := errors.AsType[*net.OpError](err)
-	neverSent := ok && op.Op == "dial"
-	unansweredRead := method == http.MethodGet && errors.Is(err, errNoResponse)
-	return neverSent || unansweredRead
 }
 
 // responsiveFirst moves the leading addresses that fail a liveness probe to the end. The kernel accepts

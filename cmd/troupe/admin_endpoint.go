@@ -11,6 +11,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"net/http/httptrace"
 	"net/url"
 	"strings"
 	"time"
@@ -55,6 +56,7 @@ type adminEndpoint struct {
 	explicitScheme bool
 	body           requestBody
 	transport      *http.Transport
+	mayHaveSent    bool // the last attempt completed its connection, including the TLS handshake
 }
 
 func newAdminEndpoint(s cli.AdminSettings, address string, responseTimeout time.Duration) (*adminEndpoint, error) {
@@ -105,6 +107,11 @@ func (e *adminEndpoint) request(ctx context.Context, method, path string) (*http
 	return e.attempt(ctx, method, path)
 }
 
+// canRepeat reports whether a request received no response, and either is a read or was never sent.
+func (e *adminEndpoint) canRepeat(method string, err error) bool {
+	return errors.Is(err, errNoResponse) && (method == http.MethodGet || !e.mayHaveSent)
+}
+
 // getJSON decodes the response to a GET request into result.
 func (e *adminEndpoint) getJSON(ctx context.Context, path string, result any) error {
 	resp, err := e.request(ctx, http.MethodGet, path)
@@ -122,6 +129,11 @@ func (e *adminEndpoint) attempt(ctx context.Context, method, path string) (*http
 		return nil, errors.New(
 			"the request contains credentials: use an https:// address, or http:// to send them unencrypted")
 	}
+
+	e.mayHaveSent = false
+	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
+		GotConn: func(httptrace.GotConnInfo) { e.mayHaveSent = true },
+	})
 
 	r, err := http.NewRequestWithContext(ctx, method, e.url.String()+path, bytes.NewReader(e.body.json))
 	if err != nil {

@@ -60,7 +60,7 @@ func TestAdminClientResendsOnlyReads(t *testing.T) {
 	}))
 	defer crashing.Close()
 	a := &adminClient{address: crashing.URL + "," + crashing.URL}
-	for method, want := range map[string]int32{http.MethodGet: 2, http.MethodPost: 1} {
+	for method, want := range map[string]int32{http.MethodGet: 2 * cli.MaxConnectAttempts, http.MethodPost: 1} {
 		_, err := a.requestBytes(t.Context(), method, "/admin/unpin", nil)
 		if got := received.Swap(0); err == nil || got != want {
 			t.Errorf("%s: got %d requests and error %v, want %d and an error", method, got, err, want)

@@ -27,6 +27,9 @@ type unreachableAddress struct {
 	Listener string `json:"listener"`
 	Address  string `json:"address"`
 	Error    string `json:"error"`
+
+	// isOtherNetwork means that the listener responds on no node, while another listener responds.
+	isOtherNetwork bool
 }
 
 // findUnreachableAddresses probes all listeners concurrently, and returns a non-nil slice. A node
@@ -59,6 +62,16 @@ func findUnreachableAddresses(
 		})
 	}
 	probes.Wait()
+
+	responsive := map[string]bool{} // by listener name
+	for _, r := range results {
+		if r.Error == "" {
+			responsive[r.Listener] = true
+		}
+	}
+	for i, r := range results {
+		results[i].isOtherNetwork = len(responsive) > 0 && !responsive[r.Listener]
+	}
 
 	return slices.DeleteFunc(results, func(r unreachableAddress) bool { return r.Error == "" })
 }
@@ -119,9 +132,10 @@ func requestAPIVersions(conn net.Conn) error {
 	return err
 }
 
-// printUnreachableAddresses prints a warning if any address is unreachable. It is not an error,
-// because this machine may be on another network than the clients.
+// printUnreachableAddresses warns about the unreachable addresses of this machine's network. They
+// are not an error, because the clients may be on another network.
 func printUnreachableAddresses(out io.Writer, unreachable []unreachableAddress) {
+	unreachable = slices.DeleteFunc(unreachable, func(u unreachableAddress) bool { return u.isOtherNetwork })
 	if len(unreachable) == 0 {
 		return
 	}

@@ -129,3 +129,27 @@ func TestStatusWarnsAboutUnreachableAddressWithoutFailing(t *testing.T) {
 		t.Errorf("got unreachable addresses %+v, want only %s", document.Unreachable, closed)
 	}
 }
+
+func TestStatusDoesNotWarnAboutListenerOfAnotherNetwork(t *testing.T) {
+	const closed = "127.0.0.1:1"
+	private := adminapi.Listener{Name: "PRIVATE", Address: closed}
+	responsive := adminapi.Listener{Name: "PUBLIC", Address: startProbedListener(t, nil, respondToRequest)}
+	nodes := []adminapi.NodeHealth{
+		{ID: 1, Listeners: []adminapi.Listener{private, responsive}},
+		{ID: 2, Listeners: []adminapi.Listener{private, {Name: "PUBLIC", Address: closed}}},
+	}
+
+	unreachable := findUnreachableAddresses(t.Context(), nodes, polltest.HangTimeout)
+	var warning strings.Builder
+	printUnreachableAddresses(&warning, unreachable)
+
+	if len(unreachable) != 3 {
+		t.Errorf("got %+v, want all three addresses for the JSON output", unreachable)
+	}
+	if want := "node 2, listener PUBLIC"; !strings.Contains(warning.String(), want) {
+		t.Errorf("got %q, want %q", &warning, want)
+	}
+	if strings.Contains(warning.String(), private.Name) {
+		t.Errorf("got %q, want no warning about the private listener", &warning)
+	}
+}

@@ -6,6 +6,7 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"regexp"
 	"strings"
@@ -70,6 +71,21 @@ func (s settings) connectError(err error) error {
 	return Failf("protocol mismatch with %s: %s\nthe client connected %s TLS: check the port and security.protocol; "+
 		"if both are correct, `troupe cluster status` shows whether the node rejects clients",
 		servers, cause, IfElse(s.usesTLS(), "with", "without"))
+}
+
+// PollError returns the first error of a poll that must end the command. It only prints the error of
+// a group session that an outage has ended, because the client joins the group again.
+func PollError(fetched kgo.Fetches, notes io.Writer) error {
+	for _, e := range fetched.Errors() {
+		code, isResponse := errors.AsType[*kerr.Error](e.Err)
+		wasRemoved := code == kerr.UnknownMemberID || code == kerr.IllegalGeneration
+		isPermanent := (isResponse && !code.Retriable && !wasRemoved) || TLSRemedy(e.Err) != ""
+		if isPermanent || !errors.As(e.Err, new(*kgo.ErrGroupSession)) {
+			return e.Err
+		}
+		fmt.Fprintf(notes, "%s; joining the group again\n", Sanitize(e.Err.Error()))
+	}
+	return nil
 }
 
 // errorRecorder is a kgo.Logger that retains the most recent broker or network error. franz-go has

@@ -29,7 +29,7 @@ func responsiveSeeds(ctx context.Context, seeds []string, opts []kgo.Opt) ([]str
 			client, err := kgo.NewClient(append(slices.Clone(opts), kgo.SeedBrokers(seed))...)
 			if err == nil {
 				defer client.Close()
-				err = client.Ping(ctx)
+				err = pingBrokers(ctx, client)
 			}
 			results <- result{seed: seed, err: err}
 		}()
@@ -61,9 +61,10 @@ collect:
 	return slices.DeleteFunc(slices.Clone(seeds), func(seed string) bool { return !responded[seed] }), nil
 }
 
-// isUnreachable reports whether err is a failed connection attempt or a timeout.
+// isUnreachable reports whether err is a failed connection attempt or a timeout. It excludes a close
+// before the first response, which a wrong security.protocol also causes.
 func isUnreachable(err error) bool {
 	op, ok := errors.AsType[*net.OpError](err)
-	isNetworkFailure := ok && (op.Op == "dial" || op.Timeout())
+	isNetworkFailure := ok && (op.Op == "dial" || op.Timeout()) && !errors.Is(err, errClosedBeforeResponse)
 	return isNetworkFailure || errors.Is(err, context.DeadlineExceeded)
 }

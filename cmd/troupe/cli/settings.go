@@ -317,7 +317,7 @@ func (s settings) clientOptions(version string) ([]kgo.Opt, error) {
 		}
 		dial = (&tls.Dialer{NetDialer: dialer, Config: c}).DialContext
 	}
-	opts = append(opts, kgo.Dialer(adminclient.Paced(dial)))
+	opts = append(opts, kgo.Dialer(failDialIfClosed(adminclient.Paced(dial))))
 
 	if s.usesSASL() {
 		m, err := s.saslMechanism()

@@ -172,7 +172,13 @@ const ConnectTimeout = 10 * time.Second
 func pingBrokers(ctx context.Context, client *kgo.Client) error {
 	ctx, cancel := context.WithTimeout(ctx, ConnectTimeout)
 	defer cancel()
-	return client.Ping(ctx)
+
+	for attempt := 1; ; attempt++ {
+		err := client.Ping(ctx)
+		if !errors.Is(err, errClosedBeforeResponse) || attempt == MaxConnectAttempts {
+			return err
+		}
+	}
 }
 
 // SignalContext returns a command context that is canceled by SIGINT or SIGTERM. It also ignores

@@ -196,7 +196,7 @@ func (o *consumerOptions) printRecords(ctx context.Context, r *session, form *re
 		if expired && fetched.NumRecords() == 0 {
 			return read, nil
 		}
-		if err := fetched.Err(); err != nil && !expired {
+		if err := cli.PollError(fetched, r.err); err != nil && !expired {
 			return read, err
 		}
 

@@ -389,7 +389,7 @@ func consumeInGroup(
 		if ctx.Err() != nil {
 			break
 		}
-		if err = cmp.Or(deniedTopicsError(fetched), fetched.Err()); err != nil {
+		if err = cmp.Or(deniedTopicsError(fetched), cli.PollError(fetched, c.ErrOrStderr())); err != nil {
 			break
 		}
 

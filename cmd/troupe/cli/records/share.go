@@ -44,7 +44,7 @@ func consumeInShareGroup(
 
 		var printed []*kgo.Record
 		records := fetched.Records()
-		if err = cmp.Or(deniedTopicsError(fetched), fetched.Err()); err == nil {
+		if err = cmp.Or(deniedTopicsError(fetched), cli.PollError(fetched, c.ErrOrStderr())); err == nil {
 			printed, err = out.printPoll(records)
 		}
 		for _, r := range printed {
