@@ -181,7 +181,7 @@ tasks:
     cmds: ['go test -tags kafka -count=1 -timeout 1h -v ./e2e/differential {{.CLI_ARGS}}']
 
   e2e:guides:
-    summary: Run the commands of the getting started, deployment, security, scaling, upgrade and zone guides (Linux)
+    summary: Run the commands of the tutorial and the operating guides, also through HAProxy (Linux)
     cmds: ['go test -tags quickstart -count=1 -timeout 30m -v ./e2e/guides {{.CLI_ARGS}}']
 
   # The scenarios and the Markdown both come from the previous release.

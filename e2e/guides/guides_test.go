@@ -9,9 +9,10 @@ import (
 )
 
 var (
-	scenarios = []string{"getting-started", "operations", "zones"}
+	scenarios = []string{"getting-started", "operations", "zones", "load-balancer"}
 	guides    = map[string]string{
 		"start":      "getting-started.md",
+		"balancer":   "guides/load-balancer.md",
 		"deployment": "guides/deployment.md",
 		"security":   "guides/security.md",
 		"scaling":    "guides/scaling.md",

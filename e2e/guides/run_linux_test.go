@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
+	"github.com/troupe-mq/troupe/e2e/internal/javatools"
 )
 
 // TestMain lets a scenario run the test binary to enable its loopback interface without iproute2.
@@ -60,8 +61,19 @@ func installPythonClient(ctx context.Context, t *testing.T, dir string) {
 	}
 }
 
+// installDrivers prepares the drivers of e2e/clients, and returns the variables that locate them.
+func installDrivers(ctx context.Context, t *testing.T) []string {
+	t.Helper()
+	franz := filepath.Join(t.TempDir(), "franz")
+	output, err := exec.CommandContext(ctx, "go", "build", "-o", franz, "../clients/franz").CombinedOutput()
+	if err != nil {
+		t.Fatalf("build the franz-go driver: %v\n%s", err, output)
+	}
+	return []string{"FRANZ=" + franz, "KAFKA_JARS=" + javatools.Jars(t)}
+}
+
 // Each scenario has its own network namespace, so it can use the documented ports, and its own PID
-// namespace, so its nodes cannot outlive it.
+// namespace, so its nodes cannot outlive it. Its mount namespace lets it replace /etc/hosts.
 func TestGuides(t *testing.T) {
 	binary, err := cluster.Binary()
 	if err != nil {
@@ -84,9 +96,12 @@ func TestGuides(t *testing.T) {
 			c.Dir, c.Stdout = t.TempDir(), t.Output()
 			c.Stderr, c.Env = c.Stdout, []string{"HOME=" + c.Dir, "TMPDIR=" + c.Dir, "PATH=" + os.Getenv("PATH")}
 			installPythonClient(ctx, t, filepath.Join(c.Dir, "troupe"))
+			if name == "load-balancer" {
+				c.Env = append(c.Env, installDrivers(ctx, t)...)
+			}
 
 			c.SysProcAttr = &syscall.SysProcAttr{
-				Cloneflags:  syscall.CLONE_NEWUSER | syscall.CLONE_NEWNET | syscall.CLONE_NEWPID,
+				Cloneflags:  syscall.CLONE_NEWUSER | syscall.CLONE_NEWNET | syscall.CLONE_NEWPID | syscall.CLONE_NEWNS,
 				UidMappings: []syscall.SysProcIDMap{{HostID: os.Getuid(), Size: 1}},
 				GidMappings: []syscall.SysProcIDMap{{HostID: os.Getgid(), Size: 1}},
 				Pdeathsig:   syscall.SIGKILL,

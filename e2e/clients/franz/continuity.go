@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -14,7 +15,7 @@ import (
 
 // serveCommands runs clients with default settings until the standard input is closed.
 // e2e/clients/continuity_clients_test.go defines the commands and the output.
-func serveCommands(brokers []string) error {
+func serveCommands(brokers []kgo.Opt) error {
 	producers := map[string]*kgo.Client{}
 
 	lines := bufio.NewScanner(os.Stdin)
@@ -39,10 +40,10 @@ func serveCommands(brokers []string) error {
 	return lines.Err()
 }
 
-func newDefaultClient(brokers []string, name string, options ...kgo.Opt) (*kgo.Client, error) {
+func newDefaultClient(brokers []kgo.Opt, name string, options ...kgo.Opt) (*kgo.Client, error) {
 	prefix := func() string { return time.Now().Format("15:04:05.000 ") + name + " " }
 	logger := kgo.BasicLogger(os.Stderr, kgo.LogLevelInfo, prefix)
-	return kgo.NewClient(append(options, kgo.SeedBrokers(brokers...), kgo.WithLogger(logger))...)
+	return kgo.NewClient(slices.Concat(brokers, options, []kgo.Opt{kgo.WithLogger(logger)})...)
 }
 
 func sendRecord(producer *kgo.Client, name, topic, partition, id string) error {
@@ -62,7 +63,7 @@ func sendRecord(producer *kgo.Client, name, topic, partition, id string) error {
 	return nil
 }
 
-func startConsumer(brokers []string, name, topic string) error {
+func startConsumer(brokers []kgo.Opt, name, topic string) error {
 	consumer, err := newDefaultClient(brokers, name, kgo.ConsumerGroup(name), kgo.ConsumeTopics(topic))
 	if err != nil {
 		return err

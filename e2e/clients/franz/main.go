@@ -33,7 +33,7 @@ func main() {
 		"consume":   func() error { return consume(brokers, args[0], args[1]) },
 		"transact":  func() error { return runTransactions(brokers, args[0], args[1], args[2]) },
 		"committed": func() error { return printCommitted(brokers, args[0], args[1]) },
-		"serve":     func() error { return serveCommands(strings.Split(os.Args[2], ",")) },
+		"serve":     func() error { return serveCommands(brokers) },
 	}
 	if err := commands[os.Args[1]](); err != nil {
 		fmt.Fprintln(os.Stderr, err)

@@ -1,6 +1,7 @@
 """Runs librdkafka or kafka-python clients with default settings.
 
-continuity_clients_test.go defines the commands and the output.
+continuity_clients_test.go defines the commands and the output. CLIENT_PROPERTIES can name a file with librdkafka's
+connection settings.
 """
 import logging
 import os
@@ -9,6 +10,9 @@ import threading
 from concurrent.futures import ThreadPoolExecutor
 
 LIBRARY, SERVERS = sys.argv[1:]
+
+with open(os.environ.get("CLIENT_PROPERTIES", os.devnull)) as properties:
+    CONNECTION = {"bootstrap.servers": SERVERS, **dict(line.strip().split("=", 1) for line in properties)}
 
 
 def report(name, record_id, error=None):
@@ -32,7 +36,7 @@ def run_forever(name, step):
 def librdkafka_producer(name, idempotent):
     from confluent_kafka import Producer
 
-    producer = Producer({"bootstrap.servers": SERVERS, **({"enable.idempotence": True} if idempotent else {})})
+    producer = Producer({**CONNECTION, **({"enable.idempotence": True} if idempotent else {})})
     run_forever(name, lambda: producer.poll(1))
 
     def send(topic, partition, record_id):
@@ -44,7 +48,7 @@ def librdkafka_producer(name, idempotent):
 def librdkafka_consumer(name, topic):
     from confluent_kafka import Consumer
 
-    consumer = Consumer({"bootstrap.servers": SERVERS, "group.id": name})
+    consumer = Consumer({**CONNECTION, "group.id": name})
     consumer.subscribe([topic])
 
     def poll():

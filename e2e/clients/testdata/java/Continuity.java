@@ -1,9 +1,12 @@
 import java.io.BufferedReader;
 import java.io.InputStreamReader;
+import java.io.StringReader;
+import java.nio.file.Files;
+import java.nio.file.Path;
 import java.time.Duration;
 import java.util.HashMap;
 import java.util.List;
-import java.util.Map;
+import java.util.Properties;
 import java.util.concurrent.Executor;
 import java.util.concurrent.Executors;
 import org.apache.kafka.clients.consumer.KafkaConsumer;
@@ -13,7 +16,10 @@ import org.apache.kafka.common.KafkaException;
 import org.apache.kafka.common.serialization.StringDeserializer;
 import org.apache.kafka.common.serialization.StringSerializer;
 
-/** Runs Java clients with default settings. continuity_clients_test.go defines the commands and the output. */
+/**
+ * Runs Java clients with default settings. continuity_clients_test.go defines the commands and the output.
+ * CLIENT_PROPERTIES can name a file with connection settings.
+ */
 public class Continuity {
     /** A producer has its own thread, because KafkaProducer.send blocks while it waits for metadata. */
     private record Producer(String name, KafkaProducer<String, String> client, Executor thread) {
@@ -29,16 +35,22 @@ public class Continuity {
     }
 
     public static void main(String[] args) throws Exception {
-        String servers = args[0];
+        var connection = new Properties();
+        connection.put("bootstrap.servers", args[0]);
+        String file = System.getenv("CLIENT_PROPERTIES");
+        if (file != null) {
+            connection.load(new StringReader(Files.readString(Path.of(file))));
+        }
+
         var producers = new HashMap<String, Producer>();
 
         new BufferedReader(new InputStreamReader(System.in)).lines().forEach(line -> {
             String[] words = line.split(" ");
             String name = words[1];
             switch (words[0]) {
-                case "producer" -> producers.put(name, newProducer(servers, name));
+                case "producer" -> producers.put(name, newProducer(connection, name));
                 case "send" -> producers.get(name).send(words[2], Integer.parseInt(words[3]), words[4]);
-                case "consumer" -> new Thread(() -> consume(servers, name, words[2])).start();
+                case "consumer" -> new Thread(() -> consume(connection, name, words[2])).start();
                 default -> throw new IllegalArgumentException(line);
             }
         });
@@ -49,14 +61,14 @@ public class Continuity {
         System.out.println(name + " " + id + (error == null ? "" : " " + error));
     }
 
-    private static Producer newProducer(String servers, String name) {
-        Map<String, Object> config = Map.of("bootstrap.servers", servers);
-        var client = new KafkaProducer<>(config, new StringSerializer(), new StringSerializer());
+    private static Producer newProducer(Properties connection, String name) {
+        var client = new KafkaProducer<>(connection, new StringSerializer(), new StringSerializer());
         return new Producer(name, client, Executors.newSingleThreadExecutor());
     }
 
-    private static void consume(String servers, String name, String topic) {
-        Map<String, Object> config = Map.of("bootstrap.servers", servers, "group.id", name);
+    private static void consume(Properties connection, String name, String topic) {
+        var config = (Properties) connection.clone();
+        config.put("group.id", name);
         var consumer = new KafkaConsumer<>(config, new StringDeserializer(), new StringDeserializer());
         consumer.subscribe(List.of(topic));
 
