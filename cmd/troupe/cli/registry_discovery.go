@@ -126,7 +126,7 @@ func (s settings) httpCredentials(ctx context.Context) (login, token string, err
 
 // firstResponsiveRegistry returns the index of the URL that responds first, or 0 if all fail.
 func firstResponsiveRegistry(ctx context.Context, o schema.Options, urls []string) int {
-	if len(urls) == 1 {
+	if len(slices.Compact(slices.Clone(urls))) == 1 { // All nodes can advertise one load balancer.
 		return 0
 	}
 

@@ -68,7 +68,8 @@ func isUnknown(err error) bool {
 	return hasStatus(err, http.StatusNotFound) || errors.Is(err, cli.ErrNoRegistry)
 }
 
-// callRegistry calls request with the client of c and the command's timeout.
+// callRegistry calls request with the client of c and the command's timeout. It repeats the call
+// after a closed connection, so request must be idempotent.
 func callRegistry[T any](
 	ctx context.Context, c *schemaCatalog, request func(context.Context, *schema.Client) (T, error),
 ) (result T, err error) {
@@ -82,10 +83,15 @@ func callRegistry[T any](
 		return result, c.connectErr
 	}
 
-	if result, err = request(ctx, c.client); err != nil {
-		return result, registryError{err}
+	for attempt := 1; ; attempt++ {
+		result, err = request(ctx, c.client)
+		if err == nil {
+			return result, nil
+		}
+		if !cli.IsConnectionClosed(err) || attempt == cli.MaxConnectAttempts {
+			return result, registryError{err}
+		}
 	}
-	return result, nil
 }
 
 // close closes the idle connections.
