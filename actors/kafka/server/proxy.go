@@ -59,7 +59,7 @@ func AcceptProxies(l net.Listener, proxies []netip.Prefix, log *slog.Logger) net
 		accepted: make(chan acceptResult),
 	}
 	p.ctx, p.cancel = context.WithCancel(context.Background())
-	p.startGoroutine(func() {
+	panics.Go(proxyComponentName, p.fail, func() {
 		for p.ctx.Err() == nil {
 			p.deliver(l.Accept())
 		}
@@ -82,7 +82,7 @@ func (p *proxyListener) Accept() (net.Conn, error) {
 			if evicted, full := p.awaiting.Add(socket, preauth.AddressOf(socket)); full {
 				p.reject(evicted, "too many connections await their header")
 			}
-			p.startGoroutine(func() { p.awaitHeader(socket) })
+			panics.Go(proxyComponentName, p.fail, func() { p.awaitHeader(socket) })
 		}
 	}
 }
@@ -97,10 +97,10 @@ func (p *proxyListener) isProxy(a netip.Addr) bool {
 	return slices.ContainsFunc(p.proxies, func(proxy netip.Prefix) bool { return proxy.Contains(a.WithZone("")) })
 }
 
-// startGoroutine runs f, and reports a panic as an error of Accept.
-func (p *proxyListener) startGoroutine(f func()) {
-	panics.Go("PROXY protocol listener", func(err error) { p.deliver(nil, err) }, f)
-}
+const proxyComponentName = "PROXY protocol listener"
+
+// fail reports a panic as an error of Accept.
+func (p *proxyListener) fail(err error) { p.deliver(nil, err) }
 
 // deliver waits until Accept takes a result, or the listener is closed.
 func (p *proxyListener) deliver(conn net.Conn, err error) {
@@ -116,7 +116,7 @@ func (p *proxyListener) deliver(conn net.Conn, err error) {
 // awaitHeader delivers or closes a connection from a proxy.
 func (p *proxyListener) awaitHeader(socket *net.TCPConn) {
 	defer p.awaiting.Remove(socket)
-	stop := context.AfterFunc(p.ctx, func() { socket.Close() })
+	stop := context.AfterFunc(p.ctx, panics.Guard(proxyComponentName, p.fail, func() { socket.Close() }))
 	in := bufio.NewReaderSize(socket, proxyBufferBytes)
 
 	socket.SetReadDeadline(time.Now().Add(proxyHeaderTimeout))
