@@ -46,6 +46,7 @@ var clientTests = []struct {
 	{"kafka-python", testKafkaPython, covers(coversContract, byKafkaPython)},
 	{"confluent-kafka-python", testConfluent, covers(coversContract, byConfluent)},
 	{"confluent-kafka-consumer-protocol", testConfluentConsumerProtocol, covers(coversConsumerProtocol, byConfluent)},
+	{"confluent-kafka-share", testConfluentShareGroup, covers("share groups", byConfluent)},
 	{"kafkajs", testKafkaJS, covers(coversContract, byKafkaJS)},
 	{"platformatic", testPlatformatic, covers(coversContract, byPlatformatic)},
 	{"platformatic-consumer-protocol", testPlatformaticConsumerProtocol,

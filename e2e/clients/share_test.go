@@ -3,11 +3,17 @@
 package clients
 
 import (
+	"context"
+	"fmt"
+	"os"
 	"os/exec"
+	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // Main classes of Kafka's share group tools.
@@ -75,4 +81,61 @@ func (j jvm) checkDeadLetters(t *testing.T, topic string) {
 			t.Errorf("found %q in %d dead-letter records, want 10: %s", want, n, out)
 		}
 	}
+}
+
+// testConfluentShareGroup runs the worker of docs/guides/share-groups.md, which uses librdkafka's
+// share consumer. It accepts one job, and releases another until the broker writes a dead letter.
+func testConfluentShareGroup(t *testing.T, c *cluster.Cluster) {
+	troupe := func(args ...string) string {
+		t.Helper()
+		out, err := c.Running()[0].Troupe(append(args, "--brokers", strings.Join(c.Seeds(), ","))...)
+		if err != nil {
+			t.Fatalf("troupe %v: %v\n%s", args, err, out)
+		}
+		return out
+	}
+	c.CreateTopic("jobs", 1, 3)
+	c.CreateTopicWithConfig("dlq.jobs", 1, 3, map[string]*string{"errors.deadletterqueue.group.enable": new("true")})
+	troupe("config", "alter", "group", "workers", "--set", "share.auto.offset.reset=earliest",
+		"--set", "errors.deadletterqueue.topic.name=dlq.jobs", "--set", "errors.deadletterqueue.copy.record.enable=true")
+	troupe("produce", "jobs", "broken", "resize-4")
+	c.WaitMetadata()
+
+	python := installVirtualenv(t, "confluent-kafka-python", requirePython(t), confluentPackage)
+	program := strings.ReplaceAll(readGuideWorker(t), "127.0.0.1:9092", strings.Join(c.Seeds(), ","))
+	worker := startClient(t, exec.Command(python, "-c", program))
+
+	want := []string{
+		"broken attempt 1", "broken attempt 2", "broken attempt 3", "broken attempt 4", "broken attempt 5",
+		"resize-4 attempt 1",
+	}
+	polltest.Within(t, waitTimeout, "all deliveries and the dead letter", func(context.Context) error {
+		if got := slices.Sorted(slices.Values(worker.nonRecordLines())); !slices.Equal(got, want) {
+			return fmt.Errorf("got deliveries %q, want %q: %s", got, want, worker)
+		}
+		if end := c.EndOffset("dlq.jobs", 0); end == 0 {
+			return fmt.Errorf("dlq.jobs is empty: %s", worker)
+		}
+		return nil
+	})
+	if got := troupe("consume", "dlq.jobs", "--num", "1"); got != "broken\n" {
+		t.Errorf("got dead letter %q, want the job that the worker released", got)
+	}
+}
+
+// readGuideWorker returns the Python program of the share group guide.
+func readGuideWorker(t *testing.T) string {
+	t.Helper()
+	guide, err := os.ReadFile("../../docs/guides/share-groups.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	// The block is indented, because it belongs to a numbered step.
+	unindented := strings.ReplaceAll(string(guide), "\n   ", "\n")
+	found := regexp.MustCompile("(?s)```python\n(.*?)```").FindStringSubmatch(unindented)
+	if found == nil {
+		t.Fatal("share group guide has no Python block")
+	}
+	return found[1]
 }
