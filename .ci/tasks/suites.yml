@@ -67,6 +67,22 @@ tasks:
           -run
           '^Test(PowerLoss$|OneDiskFills|AllDisksFill|KillsUnderLoad|BitFlips|CorruptMajority|Scrub|NodeDurable|TopicDeletion)'
 
+  # Emulation is slow, so the two large packages run only the tests that depend most on the kernel.
+  test:old-kernel:
+    summary: Run storage tests and a cluster on Linux 6.1 in QEMU, on ext4 and XFS (requires setup:qemu)
+    deps: [binary]
+    env: {CGO_ENABLED: '0'}
+    cmds:
+      - .ci/system-packages check qemu
+      - for: [ext4, xfs]
+        cmd: |
+          guest="'$PWD/.ci/old-kernel/run' {{.ITEM}}"
+          go test -exec "$guest" -count=1 -vet=off -p 1 ./storage/badger/files ./storage/badger/internal/extent \
+            ./storage/badger/internal/vlog
+          go test -exec "$guest" -count=1 -vet=off -p 1 -timeout 20m ./storage/badger ./storage/wal \
+            -run 'Advice|Cache|Cold|Crash|Direct|Erase|Frees|Hole|Kill|Sector|Unmapped'
+          E2E_BIN=${E2E_BIN:-bin/troupe} .ci/old-kernel/run {{.ITEM}} .ci/old-kernel/cluster
+
   e2e:remedies:
     summary: Follow the printed remedies through 33 rounds of mistakes and faults (requires root and an idle machine)
     deps: ['require:root', binary]

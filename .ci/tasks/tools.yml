@@ -6,6 +6,10 @@ tasks:
     summary: Install the system packages for e2e:windows (runs apt-get)
     cmds: ['.ci/system-packages install wine']
 
+  setup:qemu:
+    summary: Install QEMU and unpack Linux 6.1 for test:old-kernel (runs apt-get; requires Debian 12 on amd64)
+    cmds: ['.ci/system-packages install qemu']
+
   lint:binary:
     internal: true
     cmds:

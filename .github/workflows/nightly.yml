@@ -68,6 +68,8 @@ jobs:
           toolchain: "1.100"
       - if: matrix.suite == 'windows'
         run: ./task setup:wine
+      - if: matrix.suite == 'old-kernel'
+        run: ./task setup:qemu
       - run: ./task test:nightly -- ${{ matrix.suite }}
       - name: Upload failing fuzz inputs
         if: failure() && matrix.suite == 'fuzz'

@@ -23,6 +23,7 @@ var tasksWithoutTier = map[string]string{
 	"observe:dashboards": notSuite,
 	"run-cluster":        notSuite,
 	"setup":              notSuite,
+	"setup:qemu":         notSuite,
 	"setup:wine":         notSuite,
 	"test:kafka:tools":   notSuite,
 	"e2e:migration":      partOfClients,
