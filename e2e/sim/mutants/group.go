@@ -131,9 +131,9 @@ var groupMutants = []Mutant{
 		Scenario:    "basic+consumers",
 		MaxSeeds:    8,
 		Patches: []Patch{{
-			File: "protocol/coordination/group/consumer/timeouts.go",
-			Old:  `if m.isExpired(now) {`,
-			New:  `if m.isExpired(now) && !mutant.Enabled("members-never-expire") {`,
+			File: "protocol/coordination/group/member/session.go",
+			Old:  `hasPassed(s.NextDeadline()) {`,
+			New:  `hasPassed(s.NextDeadline()) && !mutant.Enabled("members-never-expire") {`,
 		}},
 	},
 }

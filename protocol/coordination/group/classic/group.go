@@ -5,6 +5,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/troupe-mq/troupe/protocol/coordination"
+	"github.com/troupe-mq/troupe/protocol/coordination/group/member"
 	"github.com/troupe-mq/troupe/protocol/coordination/group/offsets"
 )
 
@@ -263,11 +264,7 @@ func (g *Group) ShiftDeadlines(deltaMS int64) {
 	for _, m := range g.members {
 		m.sessionDeadline += deltaMS
 	}
-	for _, deadline := range []*int64{&g.joinDeadline, &g.maxInitialDeadline, &g.syncDeadline} {
-		if *deadline != 0 {
-			*deadline += deltaMS
-		}
-	}
+	member.ShiftDeadlines(deltaMS, &g.joinDeadline, &g.maxInitialDeadline, &g.syncDeadline)
 }
 
 // OnLoaded implements offsets.Membership. It restarts all sessions and records that a later,

@@ -11,7 +11,7 @@ import (
 // BlockingMembers returns the members with unacknowledged partition revocations.
 func (g *group) BlockingMembers(topicName func(id [16]byte) string) (all []offsets.BlockingMember) {
 	for _, m := range g.sortedMembers() {
-		deadline := coordination.EarlierDeadline(m.revokeDeadline, m.joinDeadline)
+		deadline := coordination.EarlierDeadline(m.RevokeDeadline, m.JoinDeadline)
 		if m.State != member.Unrevoked || deadline == 0 {
 			continue
 		}

@@ -54,8 +54,6 @@ type groupMember struct {
 
 	member.Session
 
-	revokeDeadline  int64 // 0 if no revocation is pending
-	joinDeadline    int64 // rejoin deadline of a classic protocol member, or 0
 	nextHeartbeatAt int64 // expected time of the next heartbeat
 
 	connection uint64 // newest connection that carried a heartbeat

@@ -70,7 +70,7 @@ func (s *Service) handleHeartbeat(
 		return nil, &protocol.Error{Kafka: err}
 	}
 
-	m.RenewThroughCommit(now, g.Group, &m.joinDeadline)
+	m.RenewThroughCommit(now, g.Group)
 	// A full request indicates a join or a lost response, so it needs the full assignment.
 	hasSubscription := r.SubscribedTopicNames != nil || r.SubscribedTopicRegex != nil
 	hasAllFields := r.RebalanceTimeoutMillis != -1 && r.Topics != nil && hasSubscription
@@ -79,7 +79,7 @@ func (s *Service) handleHeartbeat(
 
 	out := g.heartbeatResponse(r, m, sendAssignment)
 	out.HeartbeatIntervalMillis = g.scheduleNextHeartbeat(now, m, joined != nil, ctx.HeartbeatIntervalMS)
-	g.OnSessionRenewed(m.nextDeadline())
+	g.OnSessionRenewed(m.NextDeadline())
 	return out, nil
 }
 

@@ -219,7 +219,7 @@ func (g *group) handleLeave(
 		departed.Revoking = nil
 		err = g.Write([]coordination.Record{g.Key(currentType, m.id).Record(&departed)})
 		if err == nil {
-			m.revokeDeadline = 0
+			m.RevokeDeadline = 0
 			m.nextHeartbeatAt = 0
 		}
 	} else {

@@ -169,8 +169,8 @@ func (g *group) joinClassic(
 		return err
 	}
 
-	m.RenewThroughCommit(now, g.Group, &m.joinDeadline)
-	m.joinDeadline = now + int64(m.RebalanceMS) // deadline for SyncGroup
+	m.RenewThroughCommit(now, g.Group)
+	m.JoinDeadline = now + int64(m.RebalanceMS) // deadline for SyncGroup
 
 	// The response names no leader, so the client computes no assignment and proceeds to SyncGroup.
 	out := r.ResponseKind().(*kmsg.JoinGroupResponse)
@@ -214,8 +214,8 @@ func (g *group) needsRejoin(m *groupMember) bool {
 // requestRejoin starts the member's rebalance timeout if necessary and returns
 // REBALANCE_IN_PROGRESS.
 func (m *groupMember) requestRejoin(now int64) *kerr.Error {
-	if m.joinDeadline == 0 {
-		m.joinDeadline = now + int64(m.RebalanceMS)
+	if m.JoinDeadline == 0 {
+		m.JoinDeadline = now + int64(m.RebalanceMS)
 	}
 	return kerr.RebalanceInProgress
 }
@@ -241,7 +241,7 @@ func (s *Service) ClassicHeartbeat(
 
 	m, err := g.validateClassicMember(r.MemberID, r.InstanceID, r.Generation)
 	if err == nil {
-		m.RenewThroughCommit(now, g.Group, &m.joinDeadline)
+		m.RenewThroughCommit(now, g.Group)
 
 		// The metadata is unchanged, but this call also detects topic changes such as added
 		// partitions. The group has no classic leader that would do so.
@@ -277,11 +277,11 @@ func (s *Service) ClassicSync(now int64, r *kmsg.SyncGroupRequest, reply coordin
 	case m.Epoch < g.Epoch && m.State != member.Unrevoked, g.metadataVersion == 0:
 		// Rejoin if the target changed or topic names are not resolved yet. A revoking member first
 		// receives its reduced assignment.
-		m.RenewThroughCommit(now, g.Group, &m.joinDeadline)
+		m.RenewThroughCommit(now, g.Group)
 		reject(m.requestRejoin(now))
 	default:
-		m.joinDeadline = 0
-		m.RenewThroughCommit(now, g.Group, &m.joinDeadline)
+		m.JoinDeadline = 0
+		m.RenewThroughCommit(now, g.Group)
 		out := r.ResponseKind().(*kmsg.SyncGroupResponse)
 		out.Protocol = r.Protocol
 		out.ProtocolType = r.ProtocolType

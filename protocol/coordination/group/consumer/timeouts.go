@@ -1,61 +1,17 @@
 package consumer
 
-import (
-	"github.com/troupe-mq/troupe/protocol/coordination"
-	"github.com/troupe-mq/troupe/protocol/coordination/group/member"
-)
+import "github.com/troupe-mq/troupe/protocol/coordination/group/member"
+
+// Identify implements member.Timed.
+func (m *groupMember) Identify() (id, clientID, clientHost string) {
+	return m.id, m.ClientID, m.ClientHost
+}
 
 // Deadline implements offsets.Membership.
-func (g *group) Deadline() (next int64) {
-	for _, m := range g.members {
-		next = coordination.EarlierDeadline(next, m.nextDeadline())
-	}
-	return next
-}
-
-// nextDeadline returns the time at which m will be removed unless it acts, or 0 if no timer
-// applies.
-func (m *groupMember) nextDeadline() int64 {
-	if m.PendingResponses > 0 {
-		return m.revokeDeadline
-	}
-	return coordination.EarlierDeadline(m.revokeDeadline, coordination.EarlierDeadline(m.ExpiresAt, m.joinDeadline))
-}
-
-// isExpired reports whether the session, revocation or rejoin deadline has passed.
-func (m *groupMember) isExpired(now int64) bool {
-	expired := func(deadline int64) bool { return deadline != 0 && deadline <= now }
-	if expired(m.revokeDeadline) {
-		return true
-	}
-	return m.PendingResponses == 0 && (expired(m.ExpiresAt) || expired(m.joinDeadline))
-}
+func (g *group) Deadline() int64 { return member.Deadline(g.members) }
 
 // Expire implements offsets.Membership.
-func (g *group) Expire(now int64) {
-	var removed []*groupMember
-	for _, m := range g.sortedMembers() {
-		if m.isExpired(now) {
-			removed = append(removed, m)
-			g.RecordExpiry(m.DescribeExpiry(now, m.id, m.ClientID, m.ClientHost))
-		}
-	}
-
-	if len(removed) == 0 {
-		return
-	}
-
-	// Remove the members together. Each call scans the group, and a network failure can expire all
-	// sessions at once.
-	if err := g.removeMembers(now, removed...); err == nil {
-		return
-	}
-
-	// The removal could not be written. Postpone the expired deadlines to retry it later.
-	for _, m := range removed {
-		member.PostponeExpired(now, &m.ExpiresAt, &m.revokeDeadline, &m.joinDeadline)
-	}
-}
+func (g *group) Expire(now int64) { member.Expire(g.Group, now, g.sortedMembers(), g.removeMembers) }
 
 // OnDisconnect handles the closing of a member's heartbeat connection. It clears the expected
 // heartbeat time and shortens the session, except for static members, which are expected to return.
@@ -81,11 +37,8 @@ func (s *Service) OnDisconnect(now int64, group, id string, connection uint64, i
 // ShiftDeadlines implements offsets.Membership.
 func (g *group) ShiftDeadlines(deltaMS int64) {
 	for _, m := range g.members {
-		for _, deadline := range []*int64{&m.ExpiresAt, &m.revokeDeadline, &m.joinDeadline, &m.nextHeartbeatAt} {
-			if *deadline != 0 {
-				*deadline += deltaMS
-			}
-		}
+		m.ShiftDeadlines(deltaMS)
+		member.ShiftDeadlines(deltaMS, &m.nextHeartbeatAt)
 	}
 }
 
@@ -113,16 +66,16 @@ func (g *group) touchMember(now int64, m *groupMember, reported ownedPartitions,
 	if reported.isDisjointFrom(m.Revoking) {
 		g.resetRevokeDeadline(now, m)
 	}
-	if m.joinDeadline != 0 {
-		m.joinDeadline = now + int64(m.RebalanceMS)
+	if m.JoinDeadline != 0 {
+		m.JoinDeadline = now + int64(m.RebalanceMS)
 	}
 }
 
 // resetRevokeDeadline starts the revocation timer if m must revoke partitions, and clears it
 // otherwise.
 func (g *group) resetRevokeDeadline(now int64, m *groupMember) {
-	m.revokeDeadline = 0
+	m.RevokeDeadline = 0
 	if m.State == member.Unrevoked && m.Classic == nil {
-		m.revokeDeadline = now + int64(m.RebalanceMS)
+		m.RevokeDeadline = now + int64(m.RebalanceMS)
 	}
 }

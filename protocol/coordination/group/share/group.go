@@ -1,6 +1,7 @@
 package share
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 
@@ -138,38 +139,19 @@ func (g *group) memberTombstones(member string) []coordination.Record {
 	return g.TombstonesFor(member, currentType, targetType, memberType)
 }
 
-// Deadline implements offsets.Membership.
-func (g *group) Deadline() (next int64) {
-	for _, m := range g.members {
-		if m.PendingResponses == 0 {
-			next = coordination.EarlierDeadline(next, m.ExpiresAt)
-		}
-	}
-	return next
+// Identify implements member.Timed.
+func (m *groupMember) Identify() (id, clientID, clientHost string) {
+	return m.id, m.ClientID, m.ClientHost
 }
+
+// Deadline implements offsets.Membership.
+func (g *group) Deadline() int64 { return member.Deadline(g.members) }
 
 // Expire implements offsets.Membership.
 func (g *group) Expire(now int64) {
-	var removed []*groupMember
-	for _, id := range slices.Sorted(maps.Keys(g.members)) {
-		if m := g.members[id]; m.PendingResponses == 0 && m.ExpiresAt <= now {
-			removed = append(removed, m)
-			g.RecordExpiry(m.DescribeExpiry(now, m.id, m.ClientID, m.ClientHost))
-		}
-	}
-
-	if len(removed) == 0 {
-		return
-	}
-
-	if err := g.removeMembers(removed...); err == nil {
-		return
-	}
-
-	// The removal could not be written. Postpone the expired deadlines to retry it later.
-	for _, m := range removed {
-		member.PostponeExpired(now, &m.ExpiresAt)
-	}
+	members := slices.SortedFunc(maps.Values(g.members), func(a, b *groupMember) int { return cmp.Compare(a.id, b.id) })
+	remove := func(_ int64, expired ...*groupMember) *kerr.Error { return g.removeMembers(expired...) }
+	member.Expire(g.Group, now, members, remove)
 }
 
 // removeMembers deletes members and bumps the group epoch.
@@ -190,7 +172,7 @@ func (g *group) removeMembers(removed ...*groupMember) *kerr.Error {
 // ShiftDeadlines implements offsets.Membership.
 func (g *group) ShiftDeadlines(deltaMS int64) {
 	for _, m := range g.members {
-		m.ExpiresAt += deltaMS
+		m.ShiftDeadlines(deltaMS)
 	}
 }
 

@@ -66,7 +66,7 @@ func (s *Service) handleHeartbeat(
 		return nil, &protocol.Error{Kafka: err}
 	}
 
-	m.RenewThroughCommit(now, g.Group, nil)
+	m.RenewThroughCommit(now, g.Group)
 	g.OnSessionRenewed(m.ExpiresAt)
 
 	full := missedResponse || r.SubscribedTopicNames != nil || !m.Assigned.Equal(previous)

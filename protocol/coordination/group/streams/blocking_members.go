@@ -9,7 +9,7 @@ import (
 // BlockingMembers returns the members with unacknowledged task revocations.
 func (g *group) BlockingMembers(func(id [16]byte) string) (all []offsets.BlockingMember) {
 	for _, m := range g.sortedMembers() {
-		if m.revokeDeadline == 0 {
+		if m.RevokeDeadline == 0 {
 			continue
 		}
 
@@ -26,8 +26,8 @@ func (g *group) BlockingMembers(func(id [16]byte) string) (all []offsets.Blockin
 			ClientID:   m.clientID,
 			ClientHost: m.clientHost,
 			Action:     offsets.DescribeRevocation(names),
-			Since:      m.revokeDeadline - int64(m.rebalanceMS),
-			Deadline:   m.revokeDeadline,
+			Since:      m.RevokeDeadline - int64(m.rebalanceMS),
+			Deadline:   m.RevokeDeadline,
 		})
 	}
 	return all

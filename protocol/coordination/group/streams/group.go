@@ -52,11 +52,10 @@ type groupMember struct {
 	currentAssignment
 	member.Session
 
-	revokeDeadline int64  // 0 if no revocation is pending
-	senderDigest   digest // last group topology sent and its sender; see digestWithSender
-	taskOffsets    []taskOffset
-	reporting      offsetReporting
-	progress       map[task]restoreProgress // migrating tasks whose lag is unknown
+	senderDigest digest // last group topology sent and its sender; see digestWithSender
+	taskOffsets  []taskOffset
+	reporting    offsetReporting
+	progress     map[task]restoreProgress // migrating tasks whose lag is unknown
 }
 
 // Config holds the Kafka settings for streams groups.

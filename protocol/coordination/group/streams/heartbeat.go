@@ -114,8 +114,8 @@ func (svc *Service) handleHeartbeat(
 		return nil, false, &protocol.Error{Kafka: err}
 	}
 
-	m.RenewThroughCommit(now, g.Group, nil)
-	g.OnSessionRenewed(coordination.EarlierDeadline(m.revokeDeadline, m.ExpiresAt))
+	m.RenewThroughCommit(now, g.Group)
+	g.OnSessionRenewed(coordination.EarlierDeadline(m.RevokeDeadline, m.ExpiresAt))
 	if r.ShutdownApplication {
 		g.shutdownRequester = m.id
 	}

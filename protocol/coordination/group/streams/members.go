@@ -156,7 +156,7 @@ func (g *group) handleLeave(
 		departed.revoking = tasksByRole{}
 		err = g.Write([]coordination.Record{g.Key(currentType, m.id).Record(&departed)})
 		if err == nil {
-			m.revokeDeadline = 0
+			m.RevokeDeadline = 0
 		}
 	} else {
 		err = g.removeMembers(now, m)

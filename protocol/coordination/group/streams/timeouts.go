@@ -1,65 +1,24 @@
 package streams
 
-import (
-	"github.com/troupe-mq/troupe/protocol/coordination"
-	"github.com/troupe-mq/troupe/protocol/coordination/group/member"
-)
+import "github.com/troupe-mq/troupe/protocol/coordination/group/member"
+
+// Identify implements member.Timed.
+func (m *groupMember) Identify() (id, clientID, clientHost string) {
+	return m.id, m.clientID, m.clientHost
+}
 
 // Deadline implements offsets.Membership.
-func (g *group) Deadline() (next int64) {
-	for _, m := range g.members {
-		next = coordination.EarlierDeadline(next, m.revokeDeadline)
-		if m.PendingResponses == 0 {
-			next = coordination.EarlierDeadline(next, m.ExpiresAt)
-		}
-	}
-	return next
-}
+func (g *group) Deadline() int64 { return member.Deadline(g.members) }
 
 // Expire implements offsets.Membership. It removes members whose session or revocation deadline has
 // passed.
-func (g *group) Expire(now int64) {
-	var removed []*groupMember
-	for _, m := range g.sortedMembers() {
-		revocationExpired := m.revokeDeadline != 0 && m.revokeDeadline <= now
-		sessionExpired := m.PendingResponses == 0 && m.ExpiresAt <= now
-		if revocationExpired || sessionExpired {
-			removed = append(removed, m)
-			g.RecordExpiry(m.DescribeExpiry(now, m.id, m.clientID, m.clientHost))
-		}
-	}
-
-	if len(removed) == 0 {
-		return
-	}
-
-	if err := g.removeMembers(now, removed...); err == nil {
-		return
-	}
-
-	// The removal could not be written. Postpone the expired deadlines to retry it later.
-	for _, m := range removed {
-		member.PostponeExpired(now, &m.ExpiresAt, &m.revokeDeadline)
-	}
-}
+func (g *group) Expire(now int64) { member.Expire(g.Group, now, g.sortedMembers(), g.removeMembers) }
 
 // ShiftDeadlines implements offsets.Membership.
 func (g *group) ShiftDeadlines(deltaMS int64) {
-	if g.initialDelayEnd != 0 {
-		g.initialDelayEnd += deltaMS
-	}
-	if g.descriptionRequest.nextAt != 0 {
-		g.descriptionRequest.nextAt += deltaMS
-	}
-	if g.offsetReportDeadline != 0 {
-		g.offsetReportDeadline += deltaMS
-	}
-
+	member.ShiftDeadlines(deltaMS, &g.initialDelayEnd, &g.descriptionRequest.nextAt, &g.offsetReportDeadline)
 	for _, m := range g.members {
-		m.ExpiresAt += deltaMS
-		if m.revokeDeadline != 0 {
-			m.revokeDeadline += deltaMS
-		}
+		m.ShiftDeadlines(deltaMS)
 	}
 }
 
@@ -86,8 +45,8 @@ func (g *group) touchMember(now int64, m *groupMember, reported *tasksByRole, se
 
 // resetRevokeDeadline starts the revocation timer if m must revoke tasks, and clears it otherwise.
 func (m *groupMember) resetRevokeDeadline(now int64) {
-	m.revokeDeadline = 0
+	m.RevokeDeadline = 0
 	if m.memberState == member.Unrevoked {
-		m.revokeDeadline = now + int64(m.rebalanceMS)
+		m.RevokeDeadline = now + int64(m.rebalanceMS)
 	}
 }
