@@ -45,13 +45,7 @@ const (
 
 // validateHeartbeat checks the fields of r independently of group state.
 func (s *Service) validateHeartbeat(r *kmsg.ConsumerGroupHeartbeatRequest) *protocol.Error {
-	sender := member.Identity{
-		Group:    r.Group,
-		ID:       r.MemberID,
-		Instance: r.InstanceID,
-		Rack:     r.RackID,
-		Epoch:    r.MemberEpoch,
-	}
+	sender := senderOf(r)
 	sender.AllowEmptyID = r.Version < 1 && r.MemberEpoch == member.JoinEpoch
 	if err := sender.Validate(); err != nil {
 		return err
@@ -142,4 +136,8 @@ func CompileAnchoredRegex(regex string) (*regexp.Regexp, error) {
 		return nil, &syntax.Error{Code: syntax.ErrLarge, Expr: regex}
 	}
 	return regexp.Compile(anchored)
+}
+
+func senderOf(r *kmsg.ConsumerGroupHeartbeatRequest) member.Identity {
+	return member.Identity{Group: r.Group, ID: r.MemberID, Instance: r.InstanceID, Rack: r.RackID, Epoch: r.MemberEpoch}
 }

@@ -93,21 +93,8 @@ func (g *group) validateStaticMember(r *kmsg.ConsumerGroupHeartbeatRequest) (*gr
 		return nil, nil
 	}
 	static := g.members[g.static[*r.InstanceID]]
-	isJoin := r.MemberEpoch == member.JoinEpoch
-	switch {
-	case static == nil && !isJoin:
-		return nil, protocol.Errorf(kerr.UnknownMemberID, "Instance id %s is unknown.", *r.InstanceID)
-	case static == nil || static.id == r.MemberID:
-		// The instance ID is unused or already belongs to the sender.
-	case !isJoin:
-		return nil, protocol.Errorf(kerr.FencedInstanceID,
-			"Static member %s with instance id %s was fenced by member %s.", r.MemberID, *r.InstanceID, static.id)
-	case static.Epoch != member.StaticLeaveEpoch && static.Classic == nil:
-		return nil, protocol.Errorf(kerr.UnreleasedInstanceID,
-			"Static member %s with instance id %s cannot join the group because the instance id is "+
-				"owned by member %s.", r.MemberID, *r.InstanceID, static.id)
-	}
-	return static, nil
+	isReleased := static != nil && (static.Epoch == member.StaticLeaveEpoch || static.Classic != nil)
+	return static, senderOf(r).CheckInstanceOwner(g.static, isReleased)
 }
 
 // memberIDForJoin returns the client-generated member ID (version 1, KIP-1082) or generates an ID.
@@ -194,16 +181,11 @@ func (g *group) removeMembers(now int64, removed ...*groupMember) *kerr.Error {
 func (g *group) handleLeave(
 	now int64, r *kmsg.ConsumerGroupHeartbeatRequest,
 ) (*kmsg.ConsumerGroupHeartbeatResponse, *protocol.Error) {
-	m := g.members[r.MemberID]
-	if r.InstanceID != nil {
-		switch ownerID := g.static[*r.InstanceID]; {
-		case ownerID == "":
-			return nil, protocol.Errorf(kerr.UnknownMemberID, "Instance id %s is unknown.", *r.InstanceID)
-		case ownerID != r.MemberID:
-			return nil, protocol.Errorf(kerr.FencedInstanceID,
-				"Static member %s with instance id %s was fenced by member %s.", r.MemberID, *r.InstanceID, ownerID)
-		}
+	if _, err := g.validateStaticMember(r); err != nil {
+		return nil, err
 	}
+
+	m := g.members[r.MemberID]
 	if m == nil {
 		return nil, protocol.Errorf(kerr.UnknownMemberID, "Member %s is not a member of group %s.", r.MemberID, g.ID)
 	}

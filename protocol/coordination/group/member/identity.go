@@ -39,3 +39,23 @@ func (i Identity) Validate() *protocol.Error {
 
 	return protocol.Errorf(kerr.InvalidRequest, "%s", reason)
 }
+
+// CheckInstanceOwner checks that the sender owns its instance ID or may claim it. static maps
+// instance IDs to member IDs, and isReleased reports whether a joining member may replace the
+// owner. i.Instance must not be nil.
+func (i Identity) CheckInstanceOwner(static map[string]string, isReleased bool) *protocol.Error {
+	switch owner, isJoin := static[*i.Instance], i.Epoch == JoinEpoch; {
+	case owner == "" && !isJoin:
+		return protocol.Errorf(kerr.UnknownMemberID, "Instance id %s is unknown.", *i.Instance)
+	case owner == "" || owner == i.ID:
+		return nil
+	case !isJoin:
+		return protocol.Errorf(kerr.FencedInstanceID,
+			"Static member %s with instance id %s was fenced by member %s.", i.ID, *i.Instance, owner)
+	case !isReleased:
+		return protocol.Errorf(kerr.UnreleasedInstanceID,
+			"Static member %s with instance id %s cannot join the group because the instance id is "+
+				"owned by member %s.", i.ID, *i.Instance, owner)
+	}
+	return nil
+}

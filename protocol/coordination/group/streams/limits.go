@@ -19,14 +19,7 @@ const (
 
 // validateHeartbeat checks the fields of r independently of group state.
 func validateHeartbeat(r *kmsg.StreamsGroupHeartbeatRequest) *protocol.Error {
-	sender := member.Identity{
-		Group:    r.Group,
-		ID:       r.MemberID,
-		Instance: r.InstanceID,
-		Rack:     r.RackID,
-		Epoch:    r.MemberEpoch,
-	}
-	if err := sender.Validate(); err != nil {
+	if err := senderOf(r).Validate(); err != nil {
 		return err
 	}
 
@@ -81,4 +74,8 @@ func validateJoinHeartbeat(r *kmsg.StreamsGroupHeartbeatRequest) *protocol.Error
 		return protocol.Errorf(kerr.InvalidRequest, "Topology must be non-null when (re-)joining.")
 	}
 	return topology.Check(r.Topology)
+}
+
+func senderOf(r *kmsg.StreamsGroupHeartbeatRequest) member.Identity {
+	return member.Identity{Group: r.Group, ID: r.MemberID, Instance: r.InstanceID, Rack: r.RackID, Epoch: r.MemberEpoch}
 }

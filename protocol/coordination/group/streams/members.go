@@ -81,33 +81,26 @@ func (g *group) maybeReplaceStaticMember(
 		return nil, nil, nil
 	}
 
-	switch previous := g.members[g.static[*r.InstanceID]]; {
-	case previous == nil && r.MemberEpoch != member.JoinEpoch:
-		return nil, nil, protocol.Errorf(kerr.UnknownMemberID, "Instance id %s is unknown.", *r.InstanceID)
-	case previous == nil, previous.id == r.MemberID:
-		return nil, nil, nil
-	case r.MemberEpoch != member.JoinEpoch:
-		return nil, nil, protocol.Errorf(kerr.FencedInstanceID,
-			"Static member %s with instance id %s was fenced by member %s.", r.MemberID, *r.InstanceID, previous.id)
-	case previous.epoch != member.StaticLeaveEpoch:
-		return nil, nil, protocol.Errorf(kerr.UnreleasedInstanceID,
-			"Static member %s with instance id %s cannot join the group because the instance id is "+
-				"owned by member %s.", r.MemberID, *r.InstanceID, previous.id)
-	default:
-		m = &groupMember{id: r.MemberID, memberMetadata: previous.memberMetadata}
-		m.assigned = previous.assigned
-
-		// Interim targets are not in the records below. Without its predecessor's, the member would
-		// move to its final target while the others still follow the interim plan.
-		if next, ok := g.interim[previous.id]; ok {
-			g.AdjustMemory(next.size() - g.interim[m.id].size())
-			g.interim[m.id] = next
-		}
-
-		return m, append(g.memberTombstones(previous.id),
-			g.Key(targetType, m.id).Record(&targetAssignment{g.targets[previous.id]}),
-			g.Key(currentType, m.id).Record(&m.currentAssignment)), nil
+	previous := g.members[g.static[*r.InstanceID]]
+	isReleased := previous != nil && previous.epoch == member.StaticLeaveEpoch
+	err = senderOf(r).CheckInstanceOwner(g.static, isReleased)
+	if err != nil || previous == nil || previous.id == r.MemberID {
+		return nil, nil, err
 	}
+
+	m = &groupMember{id: r.MemberID, memberMetadata: previous.memberMetadata}
+	m.assigned = previous.assigned
+
+	// Interim targets are not in the records below. Without its predecessor's, the member would
+	// move to its final target while the others still follow the interim plan.
+	if next, ok := g.interim[previous.id]; ok {
+		g.AdjustMemory(next.size() - g.interim[m.id].size())
+		g.interim[m.id] = next
+	}
+
+	return m, append(g.memberTombstones(previous.id),
+		g.Key(targetType, m.id).Record(&targetAssignment{g.targets[previous.id]}),
+		g.Key(currentType, m.id).Record(&m.currentAssignment)), nil
 }
 
 // removeMembers deletes members, releases their tasks and bumps the group epoch.
@@ -138,10 +131,9 @@ func (g *group) handleLeave(
 	now int64, r *kmsg.StreamsGroupHeartbeatRequest,
 ) (*kmsg.StreamsGroupHeartbeatResponse, *protocol.Error) {
 	m := g.members[r.MemberID]
-	if r.InstanceID != nil {
-		if ownerID := g.static[*r.InstanceID]; ownerID != "" && ownerID != r.MemberID {
-			return nil, protocol.Errorf(kerr.FencedInstanceID,
-				"Static member %s with instance id %s was fenced by member %s.", r.MemberID, *r.InstanceID, ownerID)
+	if r.InstanceID != nil && g.static[*r.InstanceID] != "" {
+		if err := senderOf(r).CheckInstanceOwner(g.static, false); err != nil {
+			return nil, err
 		}
 	}
 	if m == nil {
