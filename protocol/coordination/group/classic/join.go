@@ -205,10 +205,15 @@ func (g *Group) updateMember(now int64, m *groupMember, r *kmsg.JoinGroupRequest
 	}
 
 	m.SessionMS = r.SessionTimeoutMillis
-	m.RebalanceMS = r.RebalanceTimeoutMillis
-	if r.Version == 0 || m.RebalanceMS < 0 {
-		m.RebalanceMS = r.SessionTimeoutMillis
+	m.RebalanceMS = RebalanceTimeout(r)
+}
+
+// RebalanceTimeout returns the rebalance timeout of r, which defaults to the session timeout.
+func RebalanceTimeout(r *kmsg.JoinGroupRequest) int32 {
+	if r.Version == 0 || r.RebalanceTimeoutMillis < 0 {
+		return r.SessionTimeoutMillis
 	}
+	return r.RebalanceTimeoutMillis
 }
 
 // replaceStaticMember assigns a new member ID to a returning static member and fences the old ID

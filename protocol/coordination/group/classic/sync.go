@@ -141,17 +141,20 @@ func SyncErrorResponse(request *kmsg.SyncGroupRequest, err *kerr.Error) kmsg.Res
 
 // Heartbeat handles a Heartbeat request.
 func (s *Service) Heartbeat(now int64, r *kmsg.HeartbeatRequest, reply coordination.Reply) {
-	reply = s.manager.BeginRequest(r.Group, reply, func(err *kerr.Error) kmsg.Response {
-		out := r.ResponseKind().(*kmsg.HeartbeatResponse)
-		out.ErrorCode = err.Code
-		return out
-	})
+	s.ServeHeartbeat(r, reply, func() *kerr.Error { return s.handleHeartbeat(now, r) })
+}
 
-	out := r.ResponseKind().(*kmsg.HeartbeatResponse)
-	if err := s.handleHeartbeat(now, r); err != nil {
-		out.ErrorCode = err.Code
+// ServeHeartbeat responds to a Heartbeat request for any group type with the result of handle.
+func (s *Service) ServeHeartbeat(r *kmsg.HeartbeatRequest, reply coordination.Reply, handle func() *kerr.Error) {
+	response := func(err *kerr.Error) kmsg.Response {
+		out := r.ResponseKind().(*kmsg.HeartbeatResponse)
+		if err != nil {
+			out.ErrorCode = err.Code
+		}
+		return out
 	}
-	reply(out)
+	reply = s.manager.BeginRequest(r.Group, reply, response)
+	reply(response(handle()))
 }
 
 func (s *Service) handleHeartbeat(now int64, r *kmsg.HeartbeatRequest) *kerr.Error {
@@ -184,6 +187,14 @@ func (s *Service) handleHeartbeat(now int64, r *kmsg.HeartbeatRequest) *kerr.Err
 // Leave handles a LeaveGroup request. From version 3, it can remove several members and identify
 // static members by instance ID (KIP-345).
 func (s *Service) Leave(now int64, r *kmsg.LeaveGroupRequest, reply coordination.Reply) {
+	s.ServeLeave(now, r, reply, s.lookupGroup(r.Group).handleMemberLeave)
+}
+
+// ServeLeave responds to a LeaveGroup request for any group type. It calls leave for each member.
+func (s *Service) ServeLeave(
+	now int64, r *kmsg.LeaveGroupRequest, reply coordination.Reply,
+	leave func(now int64, id string, instance *string) *kerr.Error,
+) {
 	reply = s.manager.BeginRequest(r.Group, reply, func(err *kerr.Error) kmsg.Response {
 		out := r.ResponseKind().(*kmsg.LeaveGroupResponse)
 		out.ErrorCode = err.Code
@@ -191,9 +202,8 @@ func (s *Service) Leave(now int64, r *kmsg.LeaveGroupRequest, reply coordination
 	})
 
 	out := r.ResponseKind().(*kmsg.LeaveGroupResponse)
-	g := s.lookupGroup(r.Group)
 	if r.Version < 3 {
-		if err := g.handleMemberLeave(now, r.MemberID, nil); err != nil {
+		if err := leave(now, r.MemberID, nil); err != nil {
 			out.ErrorCode = err.Code
 		}
 		reply(out)
@@ -204,7 +214,7 @@ func (s *Service) Leave(now int64, r *kmsg.LeaveGroupRequest, reply coordination
 		result := kmsg.NewLeaveGroupResponseMember()
 		result.MemberID = m.MemberID
 		result.InstanceID = m.InstanceID
-		if err := g.handleMemberLeave(now, m.MemberID, m.InstanceID); err != nil {
+		if err := leave(now, m.MemberID, m.InstanceID); err != nil {
 			result.ErrorCode = err.Code
 		}
 		out.Members = append(out.Members, result)

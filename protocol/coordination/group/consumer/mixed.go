@@ -80,22 +80,13 @@ func (g *group) parseClassicJoin(
 		return nil, nil, kerr.InconsistentGroupProtocol
 	}
 
-	updated := &member.Metadata{
-		Instance:   r.InstanceID,
-		Rack:       subscription.Rack,
-		ClientID:   client.WithTruncatedID().ID,
-		ClientHost: client.Host,
-		Topics:     member.SortedUnique(subscription.Topics),
-	}
-	updated.RebalanceMS = r.RebalanceTimeoutMillis
-	if r.Version == 0 || updated.RebalanceMS < 0 {
-		updated.RebalanceMS = r.SessionTimeoutMillis
-	}
-
-	updated.Classic = &member.ClassicMetadata{SessionMS: r.SessionTimeoutMillis}
-	for _, p := range protocols {
-		updated.Classic.Protocols = append(updated.Classic.Protocols,
-			member.ClassicProtocol{Name: p.Name, Metadata: p.Metadata})
+	joining := classic.Member{
+		Instance:    r.InstanceID,
+		ClientID:    client.WithTruncatedID().ID,
+		ClientHost:  client.Host,
+		RebalanceMS: classic.RebalanceTimeout(r),
+		SessionMS:   r.SessionTimeoutMillis,
+		Protocols:   protocols,
 	}
 
 	reported := ownedPartitions{}
@@ -104,7 +95,7 @@ func (g *group) parseClassicJoin(
 			reported = append(reported, kmsg.ConsumerGroupHeartbeatRequestTopic{TopicID: id, Partitions: t.Partitions})
 		}
 	}
-	return updated, reported, nil
+	return newClassicMetadata(&joining, &subscription), reported, nil
 }
 
 // supportsClassicProtocols reports whether all other classic members support one of protocols, as a
@@ -230,29 +221,24 @@ func (s *Service) ClassicHeartbeat(
 		return
 	}
 
-	response := func(err *kerr.Error) kmsg.Response {
-		out := r.ResponseKind().(*kmsg.HeartbeatResponse)
+	s.classic.ServeHeartbeat(r, reply, func() *kerr.Error {
+		m, err := g.validateClassicMember(r.MemberID, r.InstanceID, r.Generation)
 		if err != nil {
-			out.ErrorCode = err.Code
+			return err
 		}
-		return out
-	}
-	reply = s.manager.BeginRequest(r.Group, reply, response)
-
-	m, err := g.validateClassicMember(r.MemberID, r.InstanceID, r.Generation)
-	if err == nil {
 		m.RenewThroughCommit(now, g.Group)
 
 		// The metadata is unchanged, but this call also detects topic changes such as added
 		// partitions. The group has no classic leader that would do so.
 		updated := m.Metadata
-		if updateErr := g.updateSubscription(now, m, &updated, nil, ctx()); updateErr != nil {
-			err = updateErr.Kafka
-		} else if g.needsRejoin(m) {
-			err = m.requestRejoin(now)
+		if err := g.updateSubscription(now, m, &updated, nil, ctx()); err != nil {
+			return err.Kafka
 		}
-	}
-	reply(response(err))
+		if g.needsRejoin(m) {
+			return m.requestRejoin(now)
+		}
+		return nil
+	})
 }
 
 // ClassicSync handles SyncGroup for any group type. See classic.Service.Sync for the result.
@@ -323,29 +309,7 @@ func (s *Service) ClassicLeave(now int64, r *kmsg.LeaveGroupRequest, reply coord
 		return
 	}
 
-	reject := func(err *kerr.Error) kmsg.Response {
-		out := r.ResponseKind().(*kmsg.LeaveGroupResponse)
-		out.ErrorCode = err.Code
-		return out
-	}
-	reply = s.manager.BeginRequest(r.Group, reply, reject)
-
-	out := r.ResponseKind().(*kmsg.LeaveGroupResponse)
-	if r.Version < 3 {
-		if err := g.leaveClassic(now, r.MemberID, nil); err != nil {
-			out.ErrorCode = err.Code
-		}
-	}
-	for _, m := range r.Members {
-		response := kmsg.NewLeaveGroupResponseMember()
-		response.MemberID = m.MemberID
-		response.InstanceID = m.InstanceID
-		if err := g.leaveClassic(now, m.MemberID, m.InstanceID); err != nil {
-			response.ErrorCode = err.Code
-		}
-		out.Members = append(out.Members, response)
-	}
-	reply(out)
+	s.classic.ServeLeave(now, r, reply, g.leaveClassic)
 }
 
 // leaveClassic handles one LeaveGroup entry. Administrators use it to remove members of either

@@ -100,19 +100,7 @@ func fromClassicMember(
 		return nil, nil, false
 	}
 
-	metadata = &member.Metadata{
-		Instance:    m.Instance,
-		Rack:        subscription.Rack,
-		ClientID:    m.ClientID,
-		ClientHost:  m.ClientHost,
-		Topics:      member.SortedUnique(subscription.Topics),
-		RebalanceMS: m.RebalanceMS,
-		Classic:     &member.ClassicMetadata{SessionMS: m.SessionMS},
-	}
-	for _, p := range m.Protocols {
-		metadata.Classic.Protocols = append(metadata.Classic.Protocols,
-			member.ClassicProtocol{Name: p.Name, Metadata: p.Metadata})
-	}
+	metadata = newClassicMetadata(m, &subscription)
 
 	add := func(topic string, indexes []int32) {
 		id, n := topics(topic)
@@ -134,4 +122,22 @@ func fromClassicMember(
 		add(t.Topic, t.Partitions)
 	}
 	return metadata, owned, true
+}
+
+// newClassicMetadata returns the consumer group metadata of a classic protocol member.
+func newClassicMetadata(m *classic.Member, subscription *kmsg.ConsumerMemberMetadata) *member.Metadata {
+	metadata := &member.Metadata{
+		Instance:    m.Instance,
+		Rack:        subscription.Rack,
+		ClientID:    m.ClientID,
+		ClientHost:  m.ClientHost,
+		Topics:      member.SortedUnique(subscription.Topics),
+		RebalanceMS: m.RebalanceMS,
+		Classic:     &member.ClassicMetadata{SessionMS: m.SessionMS},
+	}
+	for _, p := range m.Protocols {
+		metadata.Classic.Protocols = append(metadata.Classic.Protocols,
+			member.ClassicProtocol{Name: p.Name, Metadata: p.Metadata})
+	}
+	return metadata
 }
