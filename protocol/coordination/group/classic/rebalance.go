@@ -90,7 +90,7 @@ func (g *Group) completeJoin(now int64) {
 		}
 	}
 
-	if len(g.members) > 0 && !g.hasJoinedMember() {
+	if len(g.members) > 0 && g.oldestJoinedMember() == nil {
 		// Only absent static members remain. Wait until they rejoin or expire.
 		g.joinDeadline = now + max(g.rebalanceTimeout(), minJoinRetryMS)
 		return
@@ -109,7 +109,7 @@ func (g *Group) completeJoin(now int64) {
 	// The leader computes the assignment from its JoinGroup response, so an absent static member
 	// cannot remain the leader.
 	if m := g.members[g.leader]; m == nil || m.pendingJoin == nil {
-		g.electLeader()
+		g.leader = g.oldestJoinedMember().ID
 	}
 	g.protocol = g.selectProtocol()
 	g.transitionTo(completingRebalance, now)
@@ -125,22 +125,14 @@ func (g *Group) completeJoin(now int64) {
 	}
 }
 
-func (g *Group) hasJoinedMember() bool {
-	for _, m := range g.members {
-		if m.pendingJoin != nil {
-			return true
-		}
-	}
-	return false
-}
-
-func (g *Group) electLeader() {
+// oldestJoinedMember returns the first member that has rejoined, in join order, or nil.
+func (g *Group) oldestJoinedMember() *groupMember {
 	for _, m := range g.sortedMembers() {
 		if m.pendingJoin != nil {
-			g.leader = m.ID
-			return
+			return m
 		}
 	}
+	return nil
 }
 
 // becomeEmpty transitions to Empty and persists that state.

@@ -141,9 +141,7 @@ func (g *group) replaceStaticMember(old *groupMember, id string) (*groupMember, 
 
 // memberTombstones returns the records that delete m.
 func (g *group) memberTombstones(m *groupMember) []coordination.Record {
-	return []coordination.Record{
-		g.Key(currentType, m.id).Record(nil), g.Key(targetType, m.id).Record(nil), g.Key(memberType, m.id).Record(nil),
-	}
+	return g.TombstonesFor(m.id, currentType, targetType, memberType)
 }
 
 // removeMembers deletes members, releases their partitions and bumps the group epoch.

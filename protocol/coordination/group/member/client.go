@@ -1,6 +1,7 @@
 package member
 
 import (
+	"cmp"
 	"slices"
 	"unicode/utf8"
 
@@ -88,7 +89,7 @@ type RegexResult struct {
 }
 
 // SortedUnique returns a sorted, deduplicated copy of names.
-func SortedUnique(names []string) []string {
+func SortedUnique[T cmp.Ordered](names []T) []T {
 	all := slices.Clone(names)
 	slices.Sort(all)
 	return slices.Compact(all)

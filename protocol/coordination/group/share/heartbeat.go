@@ -336,16 +336,7 @@ func (t InitializedTopic) equal(o InitializedTopic) bool {
 // mergeTopics returns the union of it and added. It retains topics that appear to be deleted, because
 // heartbeats may use stale metadata; see Service.PruneDeletedTopics.
 func (it initializedTopics) mergeTopics(added []InitializedTopic) initializedTopics {
-	var all initializedTopics
-	for _, t := range it {
-		if !slices.ContainsFunc(added, func(o InitializedTopic) bool { return o.ID == t.ID }) {
-			all = append(all, t)
-		}
-	}
-
-	all = append(all, it.trackAdded(added)...)
-	slices.SortFunc(all, func(a, b InitializedTopic) int { return slices.Compare(a.ID[:], b.ID[:]) })
-	return all
+	return it.withChanges(it.trackAdded(added), nil)
 }
 
 // heartbeatResponse builds a response with the member's epoch and, if full is set, its assignment.

@@ -50,7 +50,7 @@ func (s *Service) updateInitializedTopics(
 	case !g.IsEmpty():
 		return kerr.NonEmptyGroup
 	}
-	return g.writeInitializedTopics(added, deleted)
+	return g.replaceInitializedTopics(g.initialized.trackAdded(added), deleted)
 }
 
 // RestoreTopic records that a group consumes a topic that is being restored from a backup. It
@@ -71,18 +71,9 @@ func (s *Service) RestoreTopic(now int64, id string, t InitializedTopic) *kerr.E
 	return g.replaceInitializedTopics([]InitializedTopic{t}, nil)
 }
 
-func (g *group) writeInitializedTopics(added []InitializedTopic, deleted [][16]byte) *kerr.Error {
-	return g.replaceInitializedTopics(g.initialized.trackAdded(added), deleted)
-}
-
 // replaceInitializedTopics stores the added entries unchanged.
 func (g *group) replaceInitializedTopics(added []InitializedTopic, deleted [][16]byte) *kerr.Error {
-	next := slices.DeleteFunc(slices.Clone(g.initialized), func(t InitializedTopic) bool {
-		return slices.Contains(deleted, t.ID) ||
-			slices.ContainsFunc(added, func(o InitializedTopic) bool { return o.ID == t.ID })
-	})
-	next = append(next, added...)
-	slices.SortFunc(next, func(a, b InitializedTopic) int { return slices.Compare(a.ID[:], b.ID[:]) })
+	next := g.initialized.withChanges(added, deleted)
 
 	if !g.HasCapacity(next.size() - g.initialized.size()) {
 		return kerr.CoordinatorNotAvailable
@@ -152,4 +143,15 @@ func (it initializedTopics) trackAdded(current []InitializedTopic) []Initialized
 		}
 	}
 	return tracked
+}
+
+// withChanges returns a sorted copy in which added replaces the topics with the same IDs.
+func (it initializedTopics) withChanges(added []InitializedTopic, deleted [][16]byte) initializedTopics {
+	next := slices.DeleteFunc(slices.Clone(it), func(t InitializedTopic) bool {
+		return slices.Contains(deleted, t.ID) ||
+			slices.ContainsFunc(added, func(o InitializedTopic) bool { return o.ID == t.ID })
+	})
+	next = append(next, added...)
+	slices.SortFunc(next, func(a, b InitializedTopic) int { return slices.Compare(a.ID[:], b.ID[:]) })
+	return next
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/troupe-mq/troupe/protocol/coordination/group/member"
 	"github.com/troupe-mq/troupe/protocol/coordination/group/offsets"
 	"github.com/troupe-mq/troupe/protocol/coordination/group/topology"
 )
@@ -78,13 +79,13 @@ func newEndpointCache(byEndpoint map[endpoint]*[2]partitionsByTopic) endpointCac
 		for _, name := range slices.Sorted(maps.Keys(byEndpoint[e][active])) {
 			entry.ActivePartitions = append(entry.ActivePartitions,
 				kmsg.StreamsGroupHeartbeatResponsePartitionsByUserEndpointActivePartition{
-					Topic: name, Partitions: sortedUniquePartitions(byEndpoint[e][active][name]),
+					Topic: name, Partitions: member.SortedUnique(byEndpoint[e][active][name]),
 				})
 		}
 		for _, name := range slices.Sorted(maps.Keys(byEndpoint[e][standby])) {
 			entry.StandbyPartitions = append(entry.StandbyPartitions,
 				kmsg.StreamsGroupHeartbeatResponsePartitionsByUserEndpointStandbyPartition{
-					Topic: name, Partitions: sortedUniquePartitions(byEndpoint[e][standby][name]),
+					Topic: name, Partitions: member.SortedUnique(byEndpoint[e][standby][name]),
 				})
 		}
 		all = append(all, entry)
@@ -100,9 +101,4 @@ func endpointEpoch(all []kmsg.StreamsGroupHeartbeatResponsePartitionsByUserEndpo
 	}
 	resp := kmsg.StreamsGroupHeartbeatResponse{PartitionsByUserEndpoint: all}
 	return int32(crc32.ChecksumIEEE(resp.AppendTo(nil)) & math.MaxInt32)
-}
-
-func sortedUniquePartitions(all []int32) []int32 {
-	slices.Sort(all)
-	return slices.Compact(all)
 }
