@@ -1,12 +1,10 @@
 package offsets
 
 import (
-	"encoding/binary"
 	"math"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/troupe-mq/troupe/protocol/coordination"
 )
@@ -40,15 +38,6 @@ const mirrorVersionTag = 29299
 // mirrorRefreshDivisor sets the fraction of the retention period after which unchanged offsets are
 // rewritten, so that they do not expire shortly after a cutover.
 const mirrorRefreshDivisor = 8
-
-func decodeMirrorVersion(v *kmsg.OffsetCommitValue) (version uint64) {
-	v.UnknownTags.Each(func(tag uint32, value []byte) {
-		if tag == mirrorVersionTag && len(value) == 8 {
-			version = binary.BigEndian.Uint64(value)
-		}
-	})
-	return version
-}
 
 // CommitMirrored stores the offsets that changed and calls done when they are committed. It skips
 // the partitions that the group consumes on this cluster, and then reports NON_EMPTY_GROUP.

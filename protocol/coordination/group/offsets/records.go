@@ -57,17 +57,6 @@ func offsetRecord(group string, k offsetKey, o committedOffset) coordination.Rec
 // readers ignore the tag.
 const expireTimeTag = 29298
 
-// decodeExpireTime returns the explicit expiration time of v, or 0 if unset.
-func decodeExpireTime(v *kmsg.OffsetCommitValue) (at int64) {
-	at = max(0, v.ExpireTimestamp)
-	v.UnknownTags.Each(func(tag uint32, value []byte) {
-		if tag == expireTimeTag && len(value) == 8 {
-			at = int64(binary.BigEndian.Uint64(value))
-		}
-	})
-	return at
-}
-
 // offsetChange is a decoded offset commit record or tombstone.
 type offsetChange struct {
 	manager *Manager
@@ -80,18 +69,13 @@ type offsetChange struct {
 // decodeOffset decodes a regular or transactional offset record.
 func (mgr *Manager) decodeOffset(producer coordination.Producer, r coordination.Record) (coordination.Change, error) {
 	change, err := mgr.readOffset(r)
-	if change == nil || !producer.Transactional {
-		return changeOrNil(change), err
+	if change == nil {
+		return nil, err // avoids a typed nil in the interface
+	}
+	if !producer.Transactional {
+		return change, err
 	}
 	return &pendingChange{offsetChange: change, producer: producer}, err
-}
-
-// changeOrNil converts o to a Change, avoiding a typed nil interface.
-func changeOrNil(o *offsetChange) coordination.Change {
-	if o == nil {
-		return nil
-	}
-	return o
 }
 
 func (mgr *Manager) readOffset(r coordination.Record) (*offsetChange, error) {
@@ -118,19 +102,22 @@ func (mgr *Manager) readOffset(r coordination.Record) (*offsetChange, error) {
 	}
 
 	change.offset = committedOffset{
-		offset:        v.Offset,
-		leaderEpoch:   v.LeaderEpoch,
-		metadata:      v.Metadata,
-		commitTime:    v.CommitTimestamp,
-		expireTime:    decodeExpireTime(&v),
-		topicID:       v.TopicID,
-		mirrorVersion: decodeMirrorVersion(&v),
+		offset:      v.Offset,
+		leaderEpoch: v.LeaderEpoch,
+		metadata:    v.Metadata,
+		commitTime:  v.CommitTimestamp,
+		expireTime:  max(0, v.ExpireTimestamp),
+		topicID:     v.TopicID,
 	}
 	v.UnknownTags.Each(func(tag uint32, value []byte) {
-		switch tag {
-		case lossTag:
+		switch {
+		case tag == expireTimeTag && len(value) == 8:
+			change.offset.expireTime = int64(binary.BigEndian.Uint64(value))
+		case tag == mirrorVersionTag && len(value) == 8:
+			change.offset.mirrorVersion = binary.BigEndian.Uint64(value)
+		case tag == lossTag:
 			change.offset.loss = decodeLoss(value)
-		case skippedTag:
+		case tag == skippedTag:
 			change.offset.skipped = true
 			change.offset.skippedCount, _ = binary.Varint(value) // 0 if the value is empty
 		}
