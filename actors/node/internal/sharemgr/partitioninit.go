@@ -1,6 +1,7 @@
 package sharemgr
 
 import (
+	"context"
 	"slices"
 	"time"
 
@@ -36,22 +37,19 @@ func (m *Manager) handlePartitionInit(_ metadata.NodeID, k sharestate.Key, reply
 // queryPartitionInit queries the group coordinator. It calls done with INVALID_REQUEST if the group does not consume
 // the partition. added is true if the partition was added after the group started to consume the topic.
 func (m *Manager) queryPartitionInit(k sharestate.Key, deadline time.Time, done func(added bool, err *kerr.Error)) {
-	call := &coordinatorCall[bool]{
-		Manager:  m,
-		topic:    metadata.ConsumerOffsets,
-		key:      k.Group,
-		deadline: deadline,
-		done:     done,
-		local:    func(done func(bool, *kerr.Error)) { m.queryPartitionInitLocal(k, done) },
-		remote: func(node metadata.NodeID) (bool, *kerr.Error) {
-			resp, err := callCoordinator(m, partitionInitRPC, node, k, deadline)
-			if err != nil {
-				return false, kerr.CoordinatorNotAvailable
-			}
-			return resp.Added, kerr.TypedErrorForCode(resp.Code)
+	call := rpc.CoordinatorCall[bool]{
+		Node:     m.nodeCtx,
+		Leaders:  m.options.Leaders,
+		Topic:    metadata.ConsumerOffsets,
+		Key:      k.Group,
+		Deadline: deadline,
+		Local:    func(done func(bool, *kerr.Error)) { m.queryPartitionInitLocal(k, done) },
+		Remote: func(ctx context.Context, to metadata.NodeID) (bool, int16, error) {
+			got, err := partitionInitRPC.Call(ctx, m.nodeCtx.Transport, to, k)
+			return got.Added, got.Code, err
 		},
 	}
-	call.run(0)
+	call.Start(done)
 }
 
 // deleteStateIfUnused deletes a state from the local share coordinator if its group does not

@@ -46,7 +46,11 @@ func (m *Manager) notifyLeaders(keys []sharestate.Key) {
 			m.resumeLocal(byLeader[node])
 			continue
 		}
-		_, _ = callCoordinator(m, resumeRPC, node, byLeader[node], m.nodeCtx.Now().Add(resumeInterval))
+		ctx, cancel := m.nodeCtx.Timeout(m.nodeCtx.Context, resumeInterval)
+		if _, err := resumeRPC.Call(ctx, m.nodeCtx.Transport, node, byLeader[node]); err != nil {
+			m.nodeCtx.Log.Debug("failed to notify peer", "peer", node, "rpc", resumeRPC.Name, "error", err)
+		}
+		cancel()
 	}
 }
 

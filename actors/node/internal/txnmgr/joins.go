@@ -1,13 +1,13 @@
 package txnmgr
 
 import (
+	"context"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/troupe-mq/troupe/actors/component/rpc"
 	"github.com/troupe-mq/troupe/protocol"
-	"github.com/troupe-mq/troupe/protocol/backoff"
 	"github.com/troupe-mq/troupe/protocol/coordination/txn"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
@@ -21,10 +21,7 @@ var (
 
 // Requests to a moving or unresponsive coordinator are retried for about one election. The
 // producer's requests wait during that time.
-const (
-	joinTimeout        = 5 * time.Second
-	initialJoinBackoff = 20 * time.Millisecond // doubles up to 16 times this value
-)
+const joinTimeout = 5 * time.Second
 
 // registerJoinRPCs registers the handlers for joins from partition leaders.
 func (m *Manager) registerJoinRPCs(table *rpc.Registry) {
@@ -102,62 +99,29 @@ func (m *Manager) Join(j txn.JoinRequest, done func(*protocol.Error)) {
 // sendJoins sends the joins of one transaction and retries coordinator errors for up to
 // joinTimeout.
 func (m *Manager) sendJoins(all []pendingJoin, done func(*kerr.Error)) {
-	m.tryJoin(all, m.nodeCtx.Now().Add(joinTimeout), 0, done)
+	call := rpc.CoordinatorCall[rpc.Empty]{
+		Node:     m.nodeCtx,
+		Leaders:  m.Leaders,
+		Topic:    metadata.TransactionState,
+		Key:      all[0].TransactionalID,
+		Deadline: m.nodeCtx.Now().Add(joinTimeout),
+		Local: func(done func(rpc.Empty, *kerr.Error)) {
+			m.joinLocal(all, func(err *kerr.Error) { done(rpc.Empty{}, err) })
+		},
+		Remote: func(ctx context.Context, to metadata.NodeID) (rpc.Empty, int16, error) {
+			code, err := m.joinRemote(ctx, to, all)
+			return rpc.Empty{}, code, err
+		},
+	}
+	call.Start(func(_ rpc.Empty, err *kerr.Error) { done(err) })
 }
 
-func (m *Manager) tryJoin(all []pendingJoin, deadline time.Time, retries int, done func(*kerr.Error)) {
-	onResult := func(err *kerr.Error) {
-		delay := backoff.Delay(retries, initialJoinBackoff, 16*initialJoinBackoff)
-		if !isRetriable(err) || m.nodeCtx.Stopped() || !m.nodeCtx.Now().Add(delay).Before(deadline) {
-			done(err)
-			return
-		}
-		m.nodeCtx.After(delay, func() { m.tryJoin(all, deadline, retries+1, done) })
-	}
-
-	p := m.coordinatorOf(all[0].TransactionalID)
-	if p == nil {
-		onResult(kerr.CoordinatorNotAvailable)
-		return
-	}
-
-	switch leader := m.Leaders.LeaderOf(p.RaftGroup); {
-	case !leader.Known:
-		onResult(kerr.CoordinatorNotAvailable)
-	case leader.Node == m.nodeCtx.ID:
-		m.joinLocal(all, onResult)
-	default:
-		started := m.nodeCtx.StartTask(func() { onResult(m.joinRemote(leader.Node, all, deadline)) })
-		if !started {
-			done(kerr.CoordinatorNotAvailable)
-		}
-	}
-}
-
-// joinRemote sends joins to the coordinator on another node.
-func (m *Manager) joinRemote(node metadata.NodeID, all []pendingJoin, deadline time.Time) *kerr.Error {
-	ctx, cancel := m.nodeCtx.Timeout(m.nodeCtx.Context, deadline.Sub(m.nodeCtx.Now()))
-	defer cancel()
-
-	var code int16
-	var err error
+// joinRemote sends joins to the coordinator on another node, and returns its Kafka error code.
+func (m *Manager) joinRemote(ctx context.Context, node metadata.NodeID, all []pendingJoin) (int16, error) {
 	if len(all) == 1 {
-		code, err = joinRPC.Call(ctx, m.nodeCtx.Transport, node, all[0].JoinRequest)
-	} else {
-		code, err = joinBatchRPC.Call(ctx, m.nodeCtx.Transport, node, mergeJoins(all))
+		return joinRPC.Call(ctx, m.nodeCtx.Transport, node, all[0].JoinRequest)
 	}
-	if err != nil {
-		m.nodeCtx.Log.Debug("transaction coordinator RPC failed",
-			"node", node, "transactional_id", all[0].TransactionalID, "error", err)
-		return kerr.CoordinatorNotAvailable
-	}
-
-	return kerr.TypedErrorForCode(code)
-}
-
-// isRetriable reports whether the error indicates a moving, loading or unavailable coordinator.
-func isRetriable(err *kerr.Error) bool {
-	return err == kerr.NotCoordinator || err == kerr.CoordinatorNotAvailable || err == kerr.CoordinatorLoadInProgress
+	return joinBatchRPC.Call(ctx, m.nodeCtx.Transport, node, mergeJoins(all))
 }
 
 func joinError(j txn.JoinRequest, err *kerr.Error) *protocol.Error {
