@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/troupe-mq/troupe/protocol/varint"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
@@ -81,58 +82,45 @@ var errInvalidReport = errors.New("decode health report: truncated or of an unkn
 
 // DecodeReport reverses Report.Encode.
 func DecodeReport(b []byte) (*Report, error) {
-	d := decoder{rest: b}
-	if d.next() != reportVersion {
+	d := decoder{Rest: b}
+	if d.Uint() != reportVersion {
 		return nil, errInvalidReport
 	}
 
-	r := &Report{fault: fault(d.next())}
+	r := &Report{fault: fault(d.Uint())}
 	d.flags(&r.stopping, &r.overloaded, &r.probingDisk, &r.starved)
-	r.diskLatency = time.Duration(d.next())
+	r.diskLatency = time.Duration(d.Uint())
 	r.rank = d.rank()
 
-	count := d.next()
+	count := d.Uint()
 
 	// The count comes from the network, so it is checked before it determines the size of an
 	// allocation.
-	if count > uint64(len(d.rest)/minLinkBytes) {
+	if count > uint64(len(d.Rest)/minLinkBytes) {
 		return nil, errInvalidReport
 	}
 	r.links = make([]link, count)
 	for i := range r.links {
-		r.links[i] = link{node: metadata.NodeID(d.next()), bulkReceived: d.next(), rank: d.rank()}
+		r.links[i] = link{node: metadata.NodeID(d.Uint()), bulkReceived: d.Uint(), rank: d.rank()}
 	}
 
-	if d.failed {
+	if d.Failed {
 		return nil, errInvalidReport
 	}
 	return r, nil
 }
 
-type decoder struct {
-	rest   []byte
-	failed bool
-}
-
-func (d *decoder) next() uint64 {
-	v, n := binary.Uvarint(d.rest)
-	if n <= 0 {
-		d.failed = true
-	} else {
-		d.rest = d.rest[n:]
-	}
-	return v
-}
+type decoder struct{ varint.Reader }
 
 func (d *decoder) flags(flags ...*bool) {
-	bits := d.next()
+	bits := d.Uint()
 	for i, f := range flags {
 		*f = bits&(1<<i) != 0
 	}
 }
 
 func (d *decoder) rank() rank {
-	r := rank{reached: d.next(), reliable: d.next()}
+	r := rank{reached: d.Uint(), reliable: d.Uint()}
 	d.flags(&r.yielding, &r.metaLeader)
 	return r
 }

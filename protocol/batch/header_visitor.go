@@ -38,8 +38,8 @@ func (s *recordScanner) peekHeader(name string) []byte {
 		return nil
 	}
 
-	c := cursor{b: rest[len(name):]}
-	if value := c.bytes(); !c.bad && len(value) <= maxHeaderValueBytes {
+	c := cursor{Rest: rest[len(name):]}
+	if value := c.bytes(); !c.Failed && len(value) <= maxHeaderValueBytes {
 		return value
 	}
 	return nil

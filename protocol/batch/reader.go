@@ -54,9 +54,9 @@ func (r *Reader) Next() bool {
 	if len(s.buf)-s.pos < maxPrefixBytes {
 		s.fillBuffer(maxPrefixBytes)
 	}
-	prefix := cursor{b: s.buf[min(s.pos+1, len(s.buf)):]}
-	info := r.batch.resolveDeltas(RecordInfo{Timestamp: prefix.varint(), Offset: prefix.varint()})
-	if prefix.bad {
+	prefix := cursor{Rest: s.buf[min(s.pos+1, len(s.buf)):]}
+	info := r.batch.resolveDeltas(RecordInfo{Timestamp: prefix.Int(), Offset: prefix.Int()})
+	if prefix.Failed {
 		s.fail("record data is truncated")
 	}
 	if s.codec != codecNone && end > s.limit {

@@ -1,9 +1,10 @@
 package batch
 
 import (
-	"encoding/binary"
 	"fmt"
 	"math"
+
+	"github.com/troupe-mq/troupe/protocol/varint"
 )
 
 // Header is a header of a record.
@@ -76,35 +77,22 @@ func (b Batch) EachWithMaxHeaders(maxHeaders int, f func(Record) (more bool)) er
 	return nil
 }
 
-// cursor reads varints and byte strings. It sets bad on truncated or invalid input.
-type cursor struct {
-	b   []byte
-	bad bool
-}
-
-func (c *cursor) varint() int64 {
-	v, n := binary.Varint(c.b)
-	if n <= 0 {
-		c.bad = true
-		return 0
-	}
-	c.b = c.b[n:]
-	return v
-}
+// cursor reads the fields of an uncompressed record.
+type cursor struct{ varint.Reader }
 
 // bytes reads a byte string; nil for null.
 func (c *cursor) bytes() []byte {
-	n := c.varint()
-	if n < 0 || c.bad {
+	n := c.Int()
+	if n < 0 || c.Failed {
 		return nil
 	}
-	if n > int64(len(c.b)) {
-		c.bad = true
+	if n > int64(len(c.Rest)) {
+		c.Failed = true
 		return nil
 	}
 
-	v := c.b[:n:n]
-	c.b = c.b[n:]
+	v := c.Rest[:n:n]
+	c.Rest = c.Rest[n:]
 	return v
 }
 
@@ -115,18 +103,18 @@ func parseRecord(b []byte, maxHeaders int) (Record, bool) {
 		return Record{}, false
 	}
 
-	c := &cursor{b: b[1:]} // attributes are unused
-	r := Record{Timestamp: c.varint(), Offset: c.varint(), Key: c.bytes(), Value: c.bytes()}
-	n := c.varint()
-	if c.bad || n < 0 || n > int64(len(c.b)) {
+	c := &cursor{Rest: b[1:]} // attributes are unused
+	r := Record{Timestamp: c.Int(), Offset: c.Int(), Key: c.bytes(), Value: c.bytes()}
+	n := c.Int()
+	if c.Failed || n < 0 || n > int64(len(c.Rest)) {
 		return r, false
 	}
 
-	for ; n > 0 && !c.bad; n-- {
+	for ; n > 0 && !c.Failed; n-- {
 		key, value := c.bytes(), c.bytes()
 		if len(r.Headers) < maxHeaders {
 			r.Headers = append(r.Headers, Header{Key: string(key), Value: value})
 		}
 	}
-	return r, !c.bad && len(c.b) == 0
+	return r, !c.Failed && len(c.Rest) == 0
 }

@@ -6,6 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
+
+	"github.com/troupe-mq/troupe/protocol/varint"
 )
 
 // ErrCorrupt is wrapped by the errors for data that fails verification.
@@ -75,42 +77,9 @@ func referencedSection(r Ref, b []byte, magic string) ([]byte, error) {
 	return section, nil
 }
 
-func appendVarints(b []byte, values ...int64) []byte {
-	for _, v := range values {
-		b = binary.AppendVarint(b, v)
-	}
-	return b
-}
-
-// decoder reads varints and sets bad on truncated or invalid input.
-type decoder struct {
-	b   []byte
-	bad bool
-}
-
-func (d *decoder) next() int64 {
-	v, n := binary.Varint(d.b)
-	if n <= 0 {
-		d.bad = true
-		return 0
-	}
-	d.b = d.b[n:]
-	return v
-}
-
-// count reads the length of a list whose elements have at least minBytes each.
-func (d *decoder) count(minBytes int) int {
-	n := d.next()
-	if n < 0 || n > int64(len(d.b)/minBytes) {
-		d.bad = true
-		return 0
-	}
-	return int(n)
-}
-
-func (d *decoder) text() string {
-	n := d.count(1)
-	s := string(d.b[:n])
-	d.b = d.b[n:]
+func readText(d *varint.Reader) string {
+	n := d.Count(1)
+	s := string(d.Rest[:n])
+	d.Rest = d.Rest[n:]
 	return s
 }

@@ -3,6 +3,8 @@ package remotelog
 import (
 	"slices"
 	"sort"
+
+	"github.com/troupe-mq/troupe/protocol/varint"
 )
 
 // Ref identifies a segment or a manifest page and summarizes the records that are reachable from
@@ -143,11 +145,11 @@ func (m Manifest) Find(offset int64, level int, load PageLoader) (ref Ref, found
 
 // AppendTo appends the encoding of m to b.
 func (m Manifest) AppendTo(b []byte) []byte {
-	b = appendVarints(b, int64(len(m)))
+	b = varint.Append(b, int64(len(m)))
 	for _, r := range m {
-		b = append(appendVarints(b, int64(len(r.Key))), r.Key...)
-		b = appendVarints(b, int64(r.Level), r.Start, r.End, r.Bytes, r.IndexBytes, r.MaxTimestamp, r.Created)
-		b = appendVarints(b, int64(r.Digest))
+		b = append(varint.Append(b, int64(len(r.Key))), r.Key...)
+		b = varint.Append(b, int64(r.Level), r.Start, r.End, r.Bytes, r.IndexBytes, r.MaxTimestamp, r.Created)
+		b = varint.Append(b, int64(r.Digest))
 	}
 	return b
 }
@@ -155,18 +157,18 @@ func (m Manifest) AppendTo(b []byte) []byte {
 // DecodeManifest decodes the output of AppendTo at the start of b and returns the remaining bytes.
 func DecodeManifest(b []byte) (m Manifest, rest []byte, err error) {
 	const minRefBytes = 9 // one byte per field
-	d := &decoder{b: b}
-	for i := range d.count(minRefBytes) {
+	d := &varint.Reader{Rest: b}
+	for i := range d.Count(minRefBytes) {
 		r := Ref{
-			Key:          d.text(),
-			Level:        int(d.next()),
-			Start:        d.next(),
-			End:          d.next(),
-			Bytes:        d.next(),
-			IndexBytes:   d.next(),
-			MaxTimestamp: d.next(),
-			Created:      d.next(),
-			Digest:       uint64(d.next()),
+			Key:          readText(d),
+			Level:        int(d.Int()),
+			Start:        d.Int(),
+			End:          d.Int(),
+			Bytes:        d.Int(),
+			IndexBytes:   d.Int(),
+			MaxTimestamp: d.Int(),
+			Created:      d.Int(),
+			Digest:       uint64(d.Int()),
 		}
 
 		isContiguous := i == 0 || r.Start == m.End()
@@ -176,10 +178,10 @@ func DecodeManifest(b []byte) (m Manifest, rest []byte, err error) {
 		m = append(m, r)
 	}
 
-	if d.bad {
+	if d.Failed {
 		return nil, nil, corruptf("manifest is truncated")
 	}
-	return m, d.b, nil
+	return m, d.Rest, nil
 }
 
 func (r Ref) isValid() bool {

@@ -6,6 +6,7 @@ import (
 	"sort"
 
 	"github.com/troupe-mq/troupe/protocol/batch"
+	"github.com/troupe-mq/troupe/protocol/varint"
 )
 
 // BlockBytes is the maximum size of a block that contains more than one batch.
@@ -94,21 +95,21 @@ func (bld *Builder) Finish(end int64, aborted []Aborted) ([]byte, Ref) {
 	index, size := &bld.index, len(bld.data)
 	ref := Ref{Start: index.Start, End: max(end, index.End), Bytes: int64(size), MaxTimestamp: -1}
 
-	b := appendVarints(bld.data, ref.Start, ref.End, int64(len(index.Blocks)))
+	b := varint.Append(bld.data, ref.Start, ref.End, int64(len(index.Blocks)))
 	for _, block := range index.Blocks {
 		ref.MaxTimestamp = max(ref.MaxTimestamp, block.MaxTimestamp)
 		data := b[block.Position : block.Position+block.Bytes]
-		b = appendVarints(b, block.Bytes, block.End, block.MaxTimestamp, int64(checksum(data)))
+		b = varint.Append(b, block.Bytes, block.End, block.MaxTimestamp, int64(checksum(data)))
 	}
 
-	b = appendVarints(b, int64(len(index.Epochs)))
+	b = varint.Append(b, int64(len(index.Epochs)))
 	for _, e := range index.Epochs {
-		b = appendVarints(b, int64(e.Epoch), e.Start)
+		b = varint.Append(b, int64(e.Epoch), e.Start)
 	}
 
-	b = appendVarints(b, int64(len(aborted)))
+	b = varint.Append(b, int64(len(aborted)))
 	for _, a := range aborted {
-		b = appendVarints(b, a.ProducerID, a.First, a.Last)
+		b = varint.Append(b, a.ProducerID, a.First, a.Last)
 	}
 
 	b = appendFooter(b, size, segmentMagic)
@@ -154,13 +155,13 @@ func ParseSegment(object []byte) (index *Index, batches []byte, err error) {
 
 // decodeIndex decodes the metadata section of a segment that has dataBytes of batches.
 func decodeIndex(section []byte, dataBytes int64) (*Index, error) {
-	d := &decoder{b: section}
-	index := &Index{Start: d.next(), End: d.next()}
+	d := &varint.Reader{Rest: section}
+	index := &Index{Start: d.Int(), End: d.Int()}
 
 	position, end := int64(0), index.Start
-	for range d.count(4) {
+	for range d.Count(4) {
 		k := Block{
-			Position: position, Bytes: d.next(), End: d.next(), MaxTimestamp: d.next(), Checksum: uint32(d.next()),
+			Position: position, Bytes: d.Int(), End: d.Int(), MaxTimestamp: d.Int(), Checksum: uint32(d.Int()),
 		}
 		if k.Bytes <= 0 || k.Bytes > math.MaxInt32 || k.End <= end {
 			return nil, corruptf("invalid index entry for the block at position %d", position)
@@ -170,14 +171,14 @@ func decodeIndex(section []byte, dataBytes int64) (*Index, error) {
 		end = k.End
 	}
 
-	for range d.count(2) {
-		index.Epochs = append(index.Epochs, Epoch{Epoch: int32(d.next()), Start: d.next()})
+	for range d.Count(2) {
+		index.Epochs = append(index.Epochs, Epoch{Epoch: int32(d.Int()), Start: d.Int()})
 	}
-	for range d.count(3) {
-		index.Aborted = append(index.Aborted, Aborted{ProducerID: d.next(), First: d.next(), Last: d.next()})
+	for range d.Count(3) {
+		index.Aborted = append(index.Aborted, Aborted{ProducerID: d.Int(), First: d.Int(), Last: d.Int()})
 	}
 
-	if d.bad || len(d.b) > 0 || end > index.End || position != dataBytes {
+	if d.Failed || len(d.Rest) > 0 || end > index.End || position != dataBytes {
 		return nil, corruptf("segment index is malformed or does not match %d bytes of batches", dataBytes)
 	}
 	return index, nil

@@ -5,6 +5,7 @@ import (
 	"maps"
 
 	"github.com/troupe-mq/troupe/protocol/batch"
+	"github.com/troupe-mq/troupe/protocol/varint"
 )
 
 // ImportPhase is the progress of an import session.
@@ -100,32 +101,32 @@ const (
 	cursorCaughtUp = 2
 )
 
-func readImportState(r *varintReader) ImportState {
+func readImportState(r *varint.Reader) ImportState {
 	s := ImportState{
-		Session:  uint64(r.next()),
-		Phase:    ImportPhase(r.next()),
-		Base:     r.next(),
-		End:      r.next(),
-		Aborted:  r.next(),
-		LogStart: r.next(),
+		Session:  uint64(r.Int()),
+		Phase:    ImportPhase(r.Int()),
+		Base:     r.Int(),
+		End:      r.Int(),
+		Aborted:  r.Int(),
+		LogStart: r.Int(),
 	}
 
-	flags := r.next()
+	flags := r.Int()
 	s.Cursor = ImportCursor{
-		SourceEpoch: int32(r.next()),
-		SyncedAt:    r.next(),
-		Fault:       int32(r.next()),
-		FaultOffset: r.next(),
-		SourceStart: r.next(),
-		VerifyTo:    r.next(),
-		Skipped:     r.next(),
-		SkippedFrom: r.next(),
-		SkippedTo:   r.next(),
+		SourceEpoch: int32(r.Int()),
+		SyncedAt:    r.Int(),
+		Fault:       int32(r.Int()),
+		FaultOffset: r.Int(),
+		SourceStart: r.Int(),
+		VerifyTo:    r.Int(),
+		Skipped:     r.Int(),
+		SkippedFrom: r.Int(),
+		SkippedTo:   r.Int(),
 		Retain:      flags&cursorRetain != 0,
 		CaughtUp:    flags&cursorCaughtUp != 0,
 	}
 
-	r.bad = r.bad || s.Phase < NotImporting || s.Phase > Promoting
+	r.Failed = r.Failed || s.Phase < NotImporting || s.Phase > Promoting
 	return s
 }
 
@@ -140,9 +141,9 @@ func (s ImportState) encode(end int64) []byte {
 // parseImport decodes a KindImport entry. The entry may advance the log end only if it also deletes
 // all records.
 func (e tailEntry) parseImport() (tailEntry, error) {
-	r := &varintReader{b: Payload(e.data)}
+	r := &varint.Reader{Rest: Payload(e.data)}
 	state := readImportState(r)
-	if r.bad || len(r.b) > 0 {
+	if r.Failed || len(r.Rest) > 0 {
 		return e, errInvalidEntry
 	}
 

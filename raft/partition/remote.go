@@ -8,6 +8,7 @@ import (
 
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/protocol/remotelog"
+	"github.com/troupe-mq/troupe/protocol/varint"
 )
 
 // RemoteState is the replicated state of a partition's remote log (ADR 26). Manifest covers every
@@ -180,10 +181,10 @@ func (s RemoteState) write(w *varintWriter) {
 	w.b = s.Manifest.AppendTo(w.b)
 }
 
-func readRemoteState(r *varintReader) RemoteState {
-	s := RemoteState{LocalStart: r.next(), Cleared: r.next(), Used: true}
+func readRemoteState(r *varint.Reader) RemoteState {
+	s := RemoteState{LocalStart: r.Int(), Cleared: r.Int(), Used: true}
 	var err error
-	s.Manifest, r.b, err = remotelog.DecodeManifest(r.b)
-	r.bad = r.bad || err != nil
+	s.Manifest, r.Rest, err = remotelog.DecodeManifest(r.Rest)
+	r.Failed = r.Failed || err != nil
 	return s
 }

@@ -1,10 +1,11 @@
 package partition
 
 import (
-	"encoding/binary"
 	"errors"
 	"maps"
 	"slices"
+
+	"github.com/troupe-mq/troupe/protocol/varint"
 )
 
 // snapshotVersion is the first byte of a snapshot.
@@ -73,31 +74,31 @@ func (p *Partition) Restore(b []byte) error {
 		return errInvalidSnapshot
 	}
 
-	r := &varintReader{b: b[1:]}
-	p.index = uint64(r.next())
-	p.next = r.next()
-	p.start = r.next()
-	p.maxTime = r.next()
-	p.clockTime = r.next()
+	r := &varint.Reader{Rest: b[1:]}
+	p.index = uint64(r.Int())
+	p.next = r.Int()
+	p.start = r.Int()
+	p.maxTime = r.Int()
+	p.clockTime = r.Int()
 
-	for n := r.readCount(); n > 0; n-- {
-		p.epochs = append(p.epochs, Epoch{Epoch: int32(r.next()), Start: r.next()})
+	for n := r.Count(1); n > 0; n-- {
+		p.epochs = append(p.epochs, Epoch{Epoch: int32(r.Int()), Start: r.Int()})
 	}
-	for n := r.readCount(); n > 0; n-- {
-		id := r.next()
+	for n := r.Count(1); n > 0; n-- {
+		id := r.Int()
 		p.producers[id] = readProducer(r)
 	}
 
 	p.segments = readSegmentIndex(r)
 	p.compaction = readCompactionState(r)
 	p.readTransactions(r)
-	p.transactions.abortedFrom = r.next()
+	p.transactions.abortedFrom = r.Int()
 	if err := p.readSections(r); err != nil {
 		return err
 	}
 	p.transactions.limitAborted(p.limits.Aborted)
 
-	if r.bad || len(r.b) > 0 {
+	if r.Failed || len(r.Rest) > 0 {
 		return errInvalidSnapshot
 	}
 	return nil
@@ -110,18 +111,18 @@ func (p *producer) write(w *varintWriter) {
 	}
 }
 
-func readProducer(r *varintReader) *producer {
-	p := &producer{epoch: int16(r.next()), coordinatorEpoch: -1, idleSinceMS: r.next(), txnStart: noTransaction}
+func readProducer(r *varint.Reader) *producer {
+	p := &producer{epoch: int16(r.Int()), coordinatorEpoch: -1, idleSinceMS: r.Int(), txnStart: noTransaction}
 
-	n := r.readCount()
+	n := r.Count(1)
 	if n < 1 || n > maxRecentBatches {
-		r.bad = true
+		r.Failed = true
 		n = 1
 	}
 
 	p.n = int8(n)
 	for i := range p.n {
-		p.recent[i] = batchMetadata{first: int32(r.next()), last: int32(r.next()), base: r.next(), time: r.next()}
+		p.recent[i] = batchMetadata{first: int32(r.Int()), last: int32(r.Int()), base: r.Int(), time: r.Int()}
 	}
 	return p
 }
@@ -135,22 +136,22 @@ func (s *segmentIndex) write(w *varintWriter) {
 		int64(s.reclaimable))
 }
 
-func readSegmentIndex(r *varintReader) (m segmentIndex) {
-	for n := r.readCount(); n > 0; n-- {
+func readSegmentIndex(r *varint.Reader) (m segmentIndex) {
+	for n := r.Count(1); n > 0; n-- {
 		m.closed = append(m.closed, segment{
-			index:        uint64(r.next()),
-			next:         r.next(),
-			bytes:        r.next(),
-			segmentTimes: segmentTimes{first: r.next(), largest: r.next()},
+			index:        uint64(r.Int()),
+			next:         r.Int(),
+			bytes:        r.Int(),
+			segmentTimes: segmentTimes{first: r.Int(), largest: r.Int()},
 		})
 	}
 
-	m.targetBytes = r.next()
-	m.bytes = r.next()
-	m.activeBytes = r.next()
-	m.activeTimes = segmentTimes{first: r.next(), largest: r.next()}
-	m.lastRecordsIndex = uint64(r.next())
-	m.reclaimable = uint64(r.next())
+	m.targetBytes = r.Int()
+	m.bytes = r.Int()
+	m.activeBytes = r.Int()
+	m.activeTimes = segmentTimes{first: r.Int(), largest: r.Int()}
+	m.lastRecordsIndex = uint64(r.Int())
+	m.reclaimable = uint64(r.Int())
 	return m
 }
 
@@ -172,25 +173,25 @@ func (c *compactionState) write(w *varintWriter) {
 	}
 }
 
-func readCompactionState(r *varintReader) (c compactionState) {
-	c.Upto = r.next()
-	c.Index = uint64(r.next())
-	c.originalBytes = r.next()
-	c.tombstones = r.next()
-	c.tombstonesPurgedTo = r.next()
+func readCompactionState(r *varint.Reader) (c compactionState) {
+	c.Upto = r.Int()
+	c.Index = uint64(r.Int())
+	c.originalBytes = r.Int()
+	c.tombstones = r.Int()
+	c.tombstonesPurgedTo = r.Int()
 	c.Retained = readRetained(r)
 
-	for n := r.readCount(); n > 0; n-- {
-		c.passes = append(c.passes, compactionPass{upto: r.next(), time: r.next()})
+	for n := r.Count(1); n > 0; n-- {
+		c.passes = append(c.passes, compactionPass{upto: r.Int(), time: r.Int()})
 	}
 
-	c.pending.term = uint64(r.next())
+	c.pending.term = uint64(r.Int())
 	c.pending.retained = readRetained(r)
 
-	for n := r.readCount(); n > 0; n-- {
-		c.runs.closed = append(c.runs.closed, RetainedRun{From: uint64(r.next()), To: uint64(r.next())})
+	for n := r.Count(1); n > 0; n-- {
+		c.runs.closed = append(c.runs.closed, RetainedRun{From: uint64(r.Int()), To: uint64(r.Int())})
 	}
-	c.runs.open = RetainedRun{From: uint64(r.next()), To: uint64(r.next())}
+	c.runs.open = RetainedRun{From: uint64(r.Int()), To: uint64(r.Int())}
 	return c
 }
 
@@ -201,43 +202,13 @@ func writeRetained(w *varintWriter, retained []RetainedEntry) {
 	}
 }
 
-func readRetained(r *varintReader) (retained []RetainedEntry) {
-	for n := r.readCount(); n > 0; n-- {
-		retained = append(retained, RetainedEntry{Base: r.next(), Index: uint64(r.next()), Bytes: r.next()})
+func readRetained(r *varint.Reader) (retained []RetainedEntry) {
+	for n := r.Count(1); n > 0; n-- {
+		retained = append(retained, RetainedEntry{Base: r.Int(), Index: uint64(r.Int()), Bytes: r.Int()})
 	}
 	return retained
 }
 
 type varintWriter struct{ b []byte }
 
-func (w *varintWriter) put(values ...int64) {
-	for _, v := range values {
-		w.b = binary.AppendVarint(w.b, v)
-	}
-}
-
-// varintReader decodes varints and sets bad on truncated or invalid input.
-type varintReader struct {
-	b   []byte
-	bad bool
-}
-
-func (r *varintReader) next() int64 {
-	v, n := binary.Varint(r.b)
-	if n <= 0 {
-		r.bad = true
-		return 0
-	}
-	r.b = r.b[n:]
-	return v
-}
-
-// readCount reads a list length and checks it against the remaining input, at one byte per element.
-func (r *varintReader) readCount() int64 {
-	n := r.next()
-	if n < 0 || n > int64(len(r.b)) {
-		r.bad = true
-		return 0
-	}
-	return n
-}
+func (w *varintWriter) put(values ...int64) { w.b = varint.Append(w.b, values...) }

@@ -1,5 +1,7 @@
 package partition
 
+import "github.com/troupe-mq/troupe/protocol/varint"
+
 // Tags of the optional snapshot sections. Each tag is followed by the section's fields. A new
 // section may be written only at a new feature level (ADR 14).
 const (
@@ -27,20 +29,20 @@ func (p *Partition) writeSections(w *varintWriter) {
 
 // readSections decodes the remainder of a snapshot. It returns an error for a newer section, and
 // reports malformed input in r.
-func (p *Partition) readSections(r *varintReader) error {
-	for len(r.b) > 0 && !r.bad {
-		switch tag := r.next(); tag {
+func (p *Partition) readSections(r *varint.Reader) error {
+	for len(r.Rest) > 0 && !r.Failed {
+		switch tag := r.Int(); tag {
 		case importSection:
 			p.imports = readImportState(r)
 		case remoteSection:
 			p.remote = readRemoteState(r)
 		case untimedSection:
-			p.untimedEnd = r.next()
+			p.untimedEnd = r.Int()
 		default:
 			if tag > maxSection {
 				return errNewerFormat("snapshot section", tag)
 			}
-			r.bad = true
+			r.Failed = true
 		}
 	}
 	return nil

@@ -3,6 +3,8 @@ package partition
 import (
 	"cmp"
 	"slices"
+
+	"github.com/troupe-mq/troupe/protocol/varint"
 )
 
 // transactionalProducerIDs returns the sorted IDs of producers with an open or completed
@@ -31,16 +33,16 @@ func (p *Partition) writeTransactions(w *varintWriter, producers []int64) {
 }
 
 // readTransactions decodes the transaction state. The producers must already be decoded.
-func (p *Partition) readTransactions(r *varintReader) {
+func (p *Partition) readTransactions(r *varint.Reader) {
 	t := &p.transactions
-	for n := r.readCount(); n > 0; n-- {
-		id := r.next()
-		coordinatorEpoch := int32(r.next())
-		txnStart := r.next()
+	for n := r.Count(1); n > 0; n-- {
+		id := r.Int()
+		coordinatorEpoch := int32(r.Int())
+		txnStart := r.Int()
 
 		known := p.producers[id]
 		if known == nil {
-			r.bad = true
+			r.Failed = true
 			return
 		}
 		known.coordinatorEpoch = coordinatorEpoch
@@ -51,7 +53,7 @@ func (p *Partition) readTransactions(r *varintReader) {
 	}
 	slices.SortFunc(t.open, func(a, b openTxn) int { return cmp.Compare(a.first, b.first) })
 
-	for n := r.readCount(); n > 0; n-- {
-		t.aborted = append(t.aborted, Aborted{ProducerID: r.next(), First: r.next(), Last: r.next(), Stable: r.next()})
+	for n := r.Count(1); n > 0; n-- {
+		t.aborted = append(t.aborted, Aborted{ProducerID: r.Int(), First: r.Int(), Last: r.Int(), Stable: r.Int()})
 	}
 }

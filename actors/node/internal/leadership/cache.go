@@ -9,6 +9,7 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/component/nodectx"
 	"github.com/troupe-mq/troupe/actors/replica"
+	"github.com/troupe-mq/troupe/protocol/varint"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
 )
@@ -221,31 +222,22 @@ var errTruncatedAnnouncements = errors.New("node: truncated leadership announcem
 // can append a zero byte and further fields to the list.
 func decodeAnnouncements(b []byte) ([]announcement, error) {
 	var announcements []announcement
-	bad := false
-	next := func() uint64 {
-		v, n := binary.Uvarint(b)
-		if n <= 0 {
-			bad = true
-			return 0
-		}
-		b = b[n:]
-		return v
-	}
+	r := varint.Reader{Rest: b}
 	nextReplicaIDs := func() (ids []storage.ReplicaID) {
-		for n := next(); n > 0 && !bad; n-- {
-			ids = append(ids, storage.ReplicaID(next()))
+		for n := r.Uint(); n > 0 && !r.Failed; n-- {
+			ids = append(ids, storage.ReplicaID(r.Uint()))
 		}
 		return ids
 	}
 
-	for len(b) > 0 && b[0] != 0 && !bad {
-		a := announcement{raftGroup: storage.RaftGroupID(next()), epoch: int32(next()), seq: next()}
+	for len(r.Rest) > 0 && r.Rest[0] != 0 && !r.Failed {
+		a := announcement{raftGroup: storage.RaftGroupID(r.Uint()), epoch: int32(r.Uint()), seq: r.Uint()}
 		a.inSync = nextReplicaIDs()
 		a.caughtUp = nextReplicaIDs()
 		a.readers = nextReplicaIDs()
 		announcements = append(announcements, a)
 	}
-	if bad {
+	if r.Failed {
 		return nil, errTruncatedAnnouncements
 	}
 	return announcements, nil
