@@ -16,17 +16,21 @@ import (
 // Command is a function that runs on the group coordinator of one __consumer_offsets partition.
 type Command = coordinator.Command[*group.Coordinator]
 
-// Groups provides access to this node's group coordinators. It is implemented by coordinator.Host.
-type Groups interface {
-	// Do calls run on the group's coordinator, or reject if this node cannot serve the group.
+// Groups provides access to this node's group coordinators.
+type Groups = Coordinators[*group.Coordinator]
+
+// Coordinators provides access to this node's coordinators of one kind. It is implemented by
+// coordinator.Host.
+type Coordinators[C coordination.StateMachine] interface {
+	// Do calls run on the coordinator of id, or reject if this node cannot serve that ID.
 	// Exactly one of them is called, once.
-	Do(id string, run Command, reject func(*protocol.Error))
+	Do(id string, run coordinator.Command[C], reject func(*protocol.Error))
 	// DoLinearizable is like Do, but first confirms with a quorum that this node is still the
 	// coordinator. Use it to read committed state.
-	DoLinearizable(id string, run Command, reject func(*protocol.Error))
+	DoLinearizable(id string, run coordinator.Command[C], reject func(*protocol.Error))
 	// DoAll calls run or reject once for each local coordinator, and returns the number of
 	// coordinators.
-	DoAll(run Command, reject func(*protocol.Error)) int
+	DoAll(run coordinator.Command[C], reject func(*protocol.Error)) int
 }
 
 // tenantStateMachine is a coordinator that accounts for memory by tenant.
@@ -42,11 +46,11 @@ func runAs[C tenantStateMachine](caller fairshare.Tenant, run coordinator.Comman
 
 // requireID returns a handle that rejects every command with INVALID_GROUP_ID if the group ID is
 // empty. An authorization error takes precedence.
-func (g GroupHandle) requireID() GroupHandle {
-	if g.err == nil && g.id == "" {
-		g.err = &protocol.Error{Kafka: kerr.InvalidGroupID}
+func (h Handle[C]) requireID() Handle[C] {
+	if h.err == nil && h.id == "" {
+		h.err = &protocol.Error{Kafka: kerr.InvalidGroupID}
 	}
-	return g
+	return h
 }
 
 // groupClient returns the client identity that is recorded for a group member.

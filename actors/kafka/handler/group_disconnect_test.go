@@ -52,7 +52,7 @@ func TestDisconnectShortensMemberSession(t *testing.T) {
 		})
 		coord.Committed(1, len(coord.TakeWrites()))
 	}
-	handle := GroupHandle{id: "g", groups: coordinator}
+	handle := GroupHandle{id: "g", coordinators: coordinator}
 	for _, id := range []string{"stays", "dies", "dies"} {
 		c.trackMemberConnection(connectedMember{handle, id, 2000})
 	}
@@ -76,7 +76,8 @@ func TestConnectionDoesNotRetainInvalidMemberIDs(t *testing.T) {
 	}
 	long := strings.Repeat("x", 1<<20)
 	for _, m := range []connectedMember{
-		{GroupHandle{id: long, groups: elsewhere}, "m", 2000}, {GroupHandle{id: "g", groups: elsewhere}, long, 2000},
+		{GroupHandle{id: long, coordinators: elsewhere}, "m", 2000},
+		{GroupHandle{id: "g", coordinators: elsewhere}, long, 2000},
 	} {
 		if c.trackMemberConnection(m); len(c.Connection.Values) != 0 {
 			t.Errorf("connection retains a %d-byte group ID and a %d-byte member ID", len(m.group.id), len(m.member))

@@ -11,8 +11,10 @@ import (
 	"github.com/troupe-mq/troupe/actors/security/audit"
 	"github.com/troupe-mq/troupe/actors/security/authz"
 	"github.com/troupe-mq/troupe/protocol"
+	"github.com/troupe-mq/troupe/protocol/coordination/group"
 	"github.com/troupe-mq/troupe/protocol/coordination/group/member"
 	"github.com/troupe-mq/troupe/protocol/coordination/group/offsets"
+	"github.com/troupe-mq/troupe/protocol/coordination/txn"
 	"github.com/troupe-mq/troupe/protocol/fairshare"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
@@ -207,34 +209,7 @@ func (c *Call) Transaction(id string, o authz.Operation) TxnHandle {
 	if err := c.AuthorizeTransactionalID(id, o); err != nil {
 		return TxnHandle{err: err}
 	}
-	return TxnHandle{id: id, transactions: c.transactions, tenant: c.Tenant}
-}
-
-// TxnHandle provides access to the coordinator of one transactional ID. If err is set, it rejects
-// every command.
-type TxnHandle struct {
-	id           string
-	transactions Transactions
-	tenant       fairshare.Tenant
-	err          *protocol.Error
-}
-
-// Do calls Transactions.Do for the transactional ID, or reject if access was denied.
-func (t TxnHandle) Do(run TransactionCommand, reject func(*protocol.Error)) {
-	if t.err != nil {
-		reject(t.err)
-		return
-	}
-	t.transactions.Do(t.id, runAs(t.tenant, run), reject)
-}
-
-// DoLinearizable is like Do, but calls Transactions.DoLinearizable.
-func (t TxnHandle) DoLinearizable(run TransactionCommand, reject func(*protocol.Error)) {
-	if t.err != nil {
-		reject(t.err)
-		return
-	}
-	t.transactions.DoLinearizable(t.id, runAs(t.tenant, run), reject)
+	return TxnHandle{id: id, coordinators: c.transactions, tenant: c.Tenant}
 }
 
 // ForEachTxnCoordinator calls Transactions.DoAll. The caller must filter the results by the
@@ -248,34 +223,40 @@ func (c *Call) Group(id string, o authz.Operation) GroupHandle {
 	if !c.authorize(o, authz.Group, id) {
 		return GroupHandle{err: errGroupDenied}
 	}
-	return GroupHandle{id: id, groups: c.groups, tenant: c.Tenant}
+	return GroupHandle{id: id, coordinators: c.groups, tenant: c.Tenant}
 }
 
-// GroupHandle provides access to the coordinator of one group. If err is set, it rejects every
-// command.
-type GroupHandle struct {
-	id     string
-	groups Groups
-	tenant fairshare.Tenant
-	err    *protocol.Error
+// Handle provides access to the coordinator of one group or transactional ID. If err is set, it
+// rejects every command.
+type Handle[C tenantStateMachine] struct {
+	id           string
+	coordinators Coordinators[C]
+	tenant       fairshare.Tenant
+	err          *protocol.Error
 }
 
-// Do calls Groups.Do for the group, or reject if access was denied.
-func (g GroupHandle) Do(run Command, reject func(*protocol.Error)) {
-	if g.err != nil {
-		reject(g.err)
+// The handles of the two kinds of coordinator.
+type (
+	GroupHandle = Handle[*group.Coordinator]
+	TxnHandle   = Handle[*txn.Coordinator]
+)
+
+// Do calls Coordinators.Do for the ID, or reject if access was denied.
+func (h Handle[C]) Do(run coordinator.Command[C], reject func(*protocol.Error)) {
+	if h.err != nil {
+		reject(h.err)
 		return
 	}
-	g.groups.Do(g.id, runAs(g.tenant, run), reject)
+	h.coordinators.Do(h.id, runAs(h.tenant, run), reject)
 }
 
-// DoLinearizable is like Do, but calls Groups.DoLinearizable.
-func (g GroupHandle) DoLinearizable(run Command, reject func(*protocol.Error)) {
-	if g.err != nil {
-		reject(g.err)
+// DoLinearizable is like Do, but calls Coordinators.DoLinearizable.
+func (h Handle[C]) DoLinearizable(run coordinator.Command[C], reject func(*protocol.Error)) {
+	if h.err != nil {
+		reject(h.err)
 		return
 	}
-	g.groups.DoLinearizable(g.id, runAs(g.tenant, run), reject)
+	h.coordinators.DoLinearizable(h.id, runAs(h.tenant, run), reject)
 }
 
 // ForEachGroupCoordinator calls Groups.DoAll. The caller must filter the results by the client's

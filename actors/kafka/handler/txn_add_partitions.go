@@ -174,7 +174,7 @@ func (c *Call) addTxnPartitionsForClient(add txn.AddPartitionsRequest, verifyOnl
 // addOrVerifyTxnPartitions adds partitions to a transaction or, with verifyOnly, checks that it
 // contains them. The caller must have authorized the request.
 func (c *Call) addOrVerifyTxnPartitions(add txn.AddPartitionsRequest, verifyOnly bool, done func(partitionErrorFunc)) {
-	handle := TxnHandle{id: add.TransactionalID, transactions: c.transactions, tenant: c.Tenant}
+	handle := TxnHandle{id: add.TransactionalID, coordinators: c.transactions, tenant: c.Tenant}
 	image := c.Cluster.Image()
 	for _, t := range add.Topics { // Recording the Raft group now saves a coordinator write on the first batch.
 		topic, _ := topicByName(image, t.Name)

@@ -16,11 +16,7 @@ type TransactionCommand = coordinator.Command[*txn.Coordinator]
 
 // Transactions provides access to this node's transaction coordinators.
 type Transactions interface {
-	// Do, DoLinearizable and DoAll behave like the methods of Groups, with a transactional ID as
-	// the key.
-	Do(id string, run TransactionCommand, reject func(*protocol.Error))
-	DoLinearizable(id string, run TransactionCommand, reject func(*protocol.Error))
-	DoAll(run TransactionCommand, reject func(*protocol.Error)) int
+	Coordinators[*txn.Coordinator]
 	// WaitForProducerIDs blocks until producer IDs are available, or their allocation fails or
 	// times out.
 	WaitForProducerIDs()
