@@ -22,7 +22,7 @@ func addOffsetsToTxn(c *Call) {
 	respond := func(err *kerr.Error) {
 		r := request.ResponseKind().(*kmsg.AddOffsetsToTxnResponse)
 		if err != nil {
-			r.ErrorCode = compatibleFencedCode(err, request.Version, 2)
+			r.ErrorCode = txn.CompatibleErrorCode(err, request.Version >= 2)
 		}
 		c.Respond(r)
 	}

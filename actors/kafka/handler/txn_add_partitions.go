@@ -1,6 +1,8 @@
 package handler
 
 import (
+	"cmp"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -36,7 +38,7 @@ func addPartitionsToTxn(c *Call) {
 		Topics:          topics,
 	}
 
-	c.addTxnPartitionsForClient(add, false, func(errorFor partitionErrorFunc) {
+	c.addTxnPartitionsForClient(add, func(errorFor partitionErrorFunc) {
 		for _, t := range topics {
 			out := kmsg.NewAddPartitionsToTxnResponseTopic()
 			out.Topic = t.Name
@@ -44,7 +46,7 @@ func addPartitionsToTxn(c *Call) {
 				part := kmsg.NewAddPartitionsToTxnResponseTopicPartition()
 				part.Partition = p
 				if err := errorFor(t.Name, p); err != nil {
-					part.ErrorCode = compatibleFencedCode(err, request.Version, 2)
+					part.ErrorCode = txn.CompatibleErrorCode(err, request.Version >= 2)
 				}
 				out.Partitions = append(out.Partitions, part)
 			}
@@ -63,6 +65,7 @@ func (c *Call) addTxnPartitionsForBroker(request *kmsg.AddPartitionsToTxnRequest
 		return
 	}
 
+	findTopic := func(name string) (*metadata.Topic, *protocol.Error) { return topicByName(c.Cluster.Image(), name) }
 	r.Transactions = make([]kmsg.AddPartitionsToTxnResponseTransaction, len(request.Transactions))
 	all := &resultCollector{remaining: len(request.Transactions) + 1, done: func() { c.Respond(r) }}
 	for i, t := range request.Transactions {
@@ -80,7 +83,7 @@ func (c *Call) addTxnPartitionsForBroker(request *kmsg.AddPartitionsToTxnRequest
 			add.Topics = append(add.Topics, txn.Topic{Name: topic.Topic, Partitions: topic.Partitions})
 		}
 
-		c.addExistingTxnPartitions(add, t.VerifyOnly, func(errorFor partitionErrorFunc) {
+		c.addExistingTxnPartitions(add, t.VerifyOnly, findTopic, func(errorFor partitionErrorFunc) {
 			all.collect(func() {
 				for _, t := range add.Topics {
 					topic := kmsg.NewAddPartitionsToTxnResponseTransactionTopic()
@@ -102,28 +105,6 @@ func (c *Call) addTxnPartitionsForBroker(request *kmsg.AddPartitionsToTxnRequest
 	all.collect(func() {})
 }
 
-// addExistingTxnPartitions adds all partitions of a broker's request, or none if any does not
-// exist. A marker for a missing partition would block the transaction's completion.
-func (c *Call) addExistingTxnPartitions(add txn.AddPartitionsRequest, verifyOnly bool, done func(partitionErrorFunc)) {
-	image := c.Cluster.Image()
-	rejection := func(topic string, partition int32) *kerr.Error {
-		if _, err := partitionByName(image, topic, partition); err != nil {
-			return err.Kafka
-		}
-		return kerr.OperationNotAttempted
-	}
-
-	for _, t := range add.Topics {
-		for _, p := range t.Partitions {
-			if _, err := partitionByName(image, t.Name, p); err != nil {
-				done(rejection)
-				return
-			}
-		}
-	}
-	c.addOrVerifyTxnPartitions(add, verifyOnly, done)
-}
-
 // partitionErrorFunc returns the result of adding one partition: nil if it is part of the
 // transaction.
 type partitionErrorFunc func(topic string, partition int32) *kerr.Error
@@ -133,28 +114,38 @@ func failAllPartitions(err *protocol.Error) partitionErrorFunc {
 }
 
 // addTxnPartitionsForClient authorizes a producer's request and adds its partitions atomically.
-func (c *Call) addTxnPartitionsForClient(add txn.AddPartitionsRequest, verifyOnly bool, done func(partitionErrorFunc)) {
+func (c *Call) addTxnPartitionsForClient(add txn.AddPartitionsRequest, done func(partitionErrorFunc)) {
 	if err := c.AuthorizeTransactionalID(add.TransactionalID, authz.Write); err != nil {
 		done(failAllPartitions(err))
 		return
 	}
 
-	rejected := make(map[string]map[int32]*kerr.Error)
-	for _, t := range add.Topics {
-		topic, err := c.Topic(t.Name, metadata.TopicID{}, false, authz.Write)
-		if err == nil {
-			err = c.Cluster.Image().CheckOperation(topic, metadata.OpAddToTransaction)
+	findTopic := func(name string) (*metadata.Topic, *protocol.Error) {
+		topic, err := c.Topic(name, metadata.TopicID{}, false, authz.Write)
+		if err != nil {
+			return nil, err
 		}
+		return topic, c.Cluster.Image().CheckOperation(topic, metadata.OpAddToTransaction)
+	}
+	c.addExistingTxnPartitions(add, false, findTopic, done)
+}
+
+// addExistingTxnPartitions adds all partitions, or none if findTopic rejects a topic or a partition
+// does not exist. A marker for a missing partition would block the transaction's completion.
+func (c *Call) addExistingTxnPartitions(
+	add txn.AddPartitionsRequest, verifyOnly bool, findTopic func(string) (*metadata.Topic, *protocol.Error),
+	done func(partitionErrorFunc),
+) {
+	rejected := make(map[topicPartition]*kerr.Error)
+	for _, t := range add.Topics {
+		topic, err := findTopic(t.Name)
 		for _, p := range t.Partitions {
 			missing := err
 			if missing == nil {
 				_, missing = partitionOf(topic, p)
 			}
 			if missing != nil {
-				if rejected[t.Name] == nil {
-					rejected[t.Name] = make(map[int32]*kerr.Error)
-				}
-				rejected[t.Name][p] = missing.Kafka
+				rejected[topicPartition{topic: t.Name, partition: p}] = missing.Kafka
 			}
 		}
 	}
@@ -164,10 +155,7 @@ func (c *Call) addTxnPartitionsForClient(add txn.AddPartitionsRequest, verifyOnl
 		return
 	}
 	done(func(topic string, partition int32) *kerr.Error {
-		if err := rejected[topic][partition]; err != nil {
-			return err
-		}
-		return kerr.OperationNotAttempted
+		return cmp.Or(rejected[topicPartition{topic: topic, partition: partition}], kerr.OperationNotAttempted)
 	})
 }
 

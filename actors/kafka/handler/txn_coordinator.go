@@ -1,7 +1,6 @@
 package handler
 
 import (
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/troupe-mq/troupe/actors/coordinator"
@@ -60,13 +59,4 @@ func endTxn(c *Call) {
 		r.ProducerEpoch = -1
 		c.Respond(r)
 	})
-}
-
-// compatibleFencedCode returns err's code. For requests older than minFencedVersion, it replaces
-// PRODUCER_FENCED with INVALID_PRODUCER_EPOCH.
-func compatibleFencedCode(err *kerr.Error, version, minFencedVersion int16) int16 {
-	if err == kerr.ProducerFenced && version < minFencedVersion {
-		return kerr.InvalidProducerEpoch.Code
-	}
-	return err.Code
 }

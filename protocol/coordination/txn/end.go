@@ -41,7 +41,7 @@ func endTxnResponse(r *kmsg.EndTxnRequest, producer int64, epoch int16, err *ker
 	out.ProducerID = producer
 	out.ProducerEpoch = epoch
 	if err != nil {
-		out.ErrorCode = compatibleErrorCode(err, r.Version >= 2)
+		out.ErrorCode = CompatibleErrorCode(err, r.Version >= 2)
 	}
 	return out
 }

@@ -48,14 +48,14 @@ func initProducerIDResponse(r *kmsg.InitProducerIDRequest, producer int64, epoch
 	out.ProducerID = producer
 	out.ProducerEpoch = epoch
 	if err != nil {
-		out.ErrorCode = compatibleErrorCode(err, r.Version >= 4)
+		out.ErrorCode = CompatibleErrorCode(err, r.Version >= 4)
 	}
 	return out
 }
 
-// compatibleErrorCode returns the code of err, replacing PRODUCER_FENCED with
+// CompatibleErrorCode returns the code of err, replacing PRODUCER_FENCED with
 // INVALID_PRODUCER_EPOCH for clients that predate KIP-588.
-func compatibleErrorCode(err *kerr.Error, supportsProducerFenced bool) int16 {
+func CompatibleErrorCode(err *kerr.Error, supportsProducerFenced bool) int16 {
 	if err == kerr.ProducerFenced && !supportsProducerFenced {
 		return kerr.InvalidProducerEpoch.Code
 	}
