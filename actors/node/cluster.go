@@ -233,7 +233,7 @@ func (svc *services) TopicSetting(t *metadata.Topic, name string) configdef.Valu
 }
 
 // Disk implements handler.LocalStorage.
-func (svc *services) Disk(context.Context) clusterinfo.DiskUsage { return svc.space.DiskUsage() }
+func (svc *services) Disk() clusterinfo.DiskUsage { return svc.space.DiskUsage() }
 
 // AwaitBootstrap implements topicadmin.Cluster.
 func (svc *services) AwaitBootstrap(ctx context.Context) error { return svc.members.AwaitFormed(ctx) }

@@ -137,7 +137,7 @@ type LocalStorage interface {
 	// HasLeaderReplica reports whether any local replica leads its Raft group.
 	HasLeaderReplica() bool
 	// Disk returns the path, capacity and free space of the data directory.
-	Disk(ctx context.Context) clusterinfo.DiskUsage
+	Disk() clusterinfo.DiskUsage
 }
 
 // TxnParticipant performs transaction operations for the partitions that this node leads. Its

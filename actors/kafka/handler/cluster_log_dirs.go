@@ -18,9 +18,6 @@ import (
 //	4  total and usable file system bytes (KIP-827)
 //	5  whether the directory is cordoned (KIP-1066)
 
-// logDirsTimeoutMS is the timeout for measuring local disk usage, in milliseconds.
-const logDirsTimeoutMS = 5_000
-
 // describeLogDirs handles DescribeLogDirs. It returns the usage of the node's single data directory
 // and the sizes of the requested replicas, or of all local replicas.
 func describeLogDirs(c *Call) {
@@ -33,9 +30,7 @@ func describeLogDirs(c *Call) {
 			return
 		}
 
-		ctx, cancel := c.contextWithTimeout(logDirsTimeoutMS)
-		defer cancel()
-		disk := c.Cluster.Disk(ctx)
+		disk := c.Cluster.Disk()
 
 		dir := kmsg.NewDescribeLogDirsResponseDir()
 		dir.Dir = disk.Dir
@@ -116,13 +111,11 @@ func alterReplicaLogDirs(c *Call) {
 	request := c.Body.(*kmsg.AlterReplicaLogDirsRequest)
 	c.Go(func() {
 		r := request.ResponseKind().(*kmsg.AlterReplicaLogDirsResponse)
-		ctx, cancel := c.contextWithTimeout(logDirsTimeoutMS)
-		defer cancel()
 
 		var dataDir string
 		denied := c.AuthorizeCluster(authz.Alter)
 		if denied == nil { // Unauthorized clients must not trigger disk I/O.
-			dataDir = c.Cluster.Disk(ctx).Dir
+			dataDir = c.Cluster.Disk().Dir
 		}
 
 		image := c.Cluster.Image()

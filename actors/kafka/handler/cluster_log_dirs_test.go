@@ -1,7 +1,6 @@
 package handler
 
 import (
-	"context"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -16,9 +15,9 @@ type diskCountingCluster struct {
 	diskCalls int
 }
 
-func (c *diskCountingCluster) Disk(ctx context.Context) clusterinfo.DiskUsage {
+func (c *diskCountingCluster) Disk() clusterinfo.DiskUsage {
 	c.diskCalls++
-	return c.stubCluster.Disk(ctx)
+	return c.stubCluster.Disk()
 }
 
 // Disk is expensive: it flushes the WAL to the store and measures every file.

@@ -265,7 +265,7 @@ func (c *Call) applyConfigChange(
 	after := metadata.MergeConfigs(image.NodeConfigs[target.node], change.set, change.replace)
 	if err := cmp.Or(checkUnknownSettingLimits(image, target, change.set),
 		image.CheckDefaultsRetainRecords(target.node, after),
-		checkPlacementSettings(ctx, c.Cluster, target.node, change.set),
+		checkPlacementSettings(c.Cluster, target.node, change.set),
 		checkListenerLimits(image, target.node, change.set),
 		checkAddressLimits(c.Cluster, target.node, change)); err != nil {
 		return err

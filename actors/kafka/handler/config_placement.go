@@ -1,7 +1,6 @@
 package handler
 
 import (
-	"context"
 	"path/filepath"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -13,9 +12,7 @@ import (
 
 // checkPlacementSettings validates the scope of the placement settings, the preferred leader racks
 // and the cordoned directories.
-func checkPlacementSettings(
-	ctx context.Context, c Cluster, node metadata.NodeID, set map[string]*string,
-) *protocol.Error {
+func checkPlacementSettings(c Cluster, node metadata.NodeID, set map[string]*string) *protocol.Error {
 	for _, name := range []string{configdef.AutoReplicaRebalance, configdef.DefaultLeaderRacks} {
 		if set[name] != nil && node != metadata.DefaultNode {
 			return protocol.Errorf(kerr.InvalidRequest,
@@ -47,7 +44,7 @@ func checkPlacementSettings(
 		case node != c.Self():
 			return protocol.Errorf(kerr.InvalidRequest,
 				"cannot verify the directories in cordoned.log.dirs: use *, or send the request to node %d", node)
-		case filepath.Clean(dir) != filepath.Clean(c.Disk(ctx).Dir):
+		case filepath.Clean(dir) != filepath.Clean(c.Disk().Dir):
 			return protocol.Errorf(kerr.InvalidRequest, "Invalid entry in cordoned.log.dirs: %s. "+
 				"All cordoned log dirs must be entries of log.dirs or log.dir.", dir)
 		}

@@ -11,7 +11,7 @@ import (
 
 func TestClusterWideCordonIsRejected(t *testing.T) {
 	cordon := map[string]*string{configdef.CordonedLogDirs: new("*")}
-	if checkPlacementSettings(t.Context(), newFakeCluster(t, 3), metadata.DefaultNode, cordon) == nil {
+	if checkPlacementSettings(newFakeCluster(t, 3), metadata.DefaultNode, cordon) == nil {
 		t.Error("accepted a cluster-wide cordon")
 	}
 }
@@ -33,7 +33,7 @@ func TestDefaultLeaderRacksValidation(t *testing.T) {
 		set := map[string]*string{configdef.DefaultLeaderRacks: tc.racks}
 
 		var got int16
-		if err := checkPlacementSettings(t.Context(), c, tc.node, set); err != nil {
+		if err := checkPlacementSettings(c, tc.node, set); err != nil {
 			got = err.Kafka.Code
 		}
 

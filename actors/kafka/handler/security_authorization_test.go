@@ -64,7 +64,7 @@ type stubCluster struct {
 }
 
 func (c *stubCluster) Replica(storage.RaftGroupID) *replica.Ref { return nil }
-func (c *stubCluster) Disk(context.Context) clusterinfo.DiskUsage {
+func (c *stubCluster) Disk() clusterinfo.DiskUsage {
 	return clusterinfo.DiskUsage{Dir: "d"}
 }
 func (c *stubCluster) ListenerSecurity() *authn.Security { return &authn.Security{} }
