@@ -41,8 +41,7 @@ func electLeaders(c *Call) {
 
 		requested := allPartitions(c.Cluster.Image())
 		if request.Topics != nil {
-			requested = requested[:0]
-			requested = append(requested, mergeElectionPartitions(request.Topics)...)
+			requested = mergeElectionPartitions(request.Topics)
 		}
 
 		if request.ElectionType != uncleanElection {

@@ -2,6 +2,7 @@ package handler
 
 import (
 	"log/slog"
+	"regexp"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -133,8 +134,8 @@ func (t *Table) apiVersions(c *Call) {
 		return
 	}
 
-	validSoftware := isValidSoftwareName(request.ClientSoftwareName) &&
-		isValidSoftwareName(request.ClientSoftwareVersion)
+	validSoftware := softwareNamePattern.MatchString(request.ClientSoftwareName) &&
+		softwareNamePattern.MatchString(request.ClientSoftwareVersion)
 	if request.Version >= 3 && !validSoftware {
 		r.ErrorCode = kerr.InvalidRequest.Code
 		c.Respond(r)
@@ -174,17 +175,5 @@ func checkRequestRouting(request *kmsg.ApiVersionsRequest, c Cluster) *kerr.Erro
 	return nil
 }
 
-// isValidSoftwareName reports whether name matches Kafka's pattern
-// [a-zA-Z0-9](?:[a-zA-Z0-9\-.]*[a-zA-Z0-9])?.
-func isValidSoftwareName(name string) bool {
-	for i := range len(name) {
-		b := name[i]
-		alphanumeric := (b >= 'a' && b <= 'z') || (b >= 'A' && b <= 'Z') || (b >= '0' && b <= '9')
-		interior := i > 0 && i < len(name)-1
-		innerSeparator := interior && (b == '-' || b == '.')
-		if !alphanumeric && !innerSeparator {
-			return false
-		}
-	}
-	return name != ""
-}
+// softwareNamePattern is Kafka's pattern for the name and version of a client's software.
+var softwareNamePattern = regexp.MustCompile(`^[a-zA-Z0-9](?:[a-zA-Z0-9\-.]*[a-zA-Z0-9])?$`)

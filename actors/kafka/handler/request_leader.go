@@ -92,9 +92,8 @@ func (c *Call) leaderHintFor(p *metadata.Partition) leaderHint {
 // currentLeader is like leaderHintFor, but can return this node, which may have won an election
 // since it rejected the request.
 func (c *Call) currentLeader(p *metadata.Partition) leaderHint {
-	h := leaderHint{node: -1, epoch: -1}
 	if p == nil {
-		return h
+		return leaderHint{node: -1, epoch: -1}
 	}
 
 	var localView *replica.View
@@ -112,11 +111,7 @@ func (c *Call) currentLeader(p *metadata.Partition) leaderHint {
 	if !ok {
 		return leaderHint{node: -1, epoch: epoch}
 	}
-	h = leaderHint{node: leader, epoch: epoch, endpoint: addr}
-	if node.Rack != "" {
-		h.rack = &node.Rack
-	}
-	return h
+	return leaderHint{node: leader, epoch: epoch, endpoint: addr, rack: rackOrNil(node)}
 }
 
 // latestKnownLeader returns the newer of the leader reported to this node and the leader that the

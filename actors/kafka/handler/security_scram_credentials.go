@@ -29,13 +29,10 @@ func describeUserSCRAMCredentials(c *Call) {
 	}
 
 	image := c.Cluster.Image()
-	counts := make(map[string]int)
-	for _, u := range request.Users {
-		counts[u.Name]++
-	}
+	nameOf := func(u kmsg.DescribeUserSCRAMCredentialsRequestUser) string { return u.Name }
+	counts := countByKey(request.Users, nameOf)
 
-	for _, u := range distinct(request.Users,
-		func(u kmsg.DescribeUserSCRAMCredentialsRequestUser) string { return u.Name }) {
+	for _, u := range distinct(request.Users, nameOf) {
 		user := u.Name
 		out := describeUser(image, user)
 		if counts[user] > 1 {
@@ -95,10 +92,9 @@ func alterUserSCRAMCredentials(c *Call) {
 		}
 
 		changes := credentialChanges{
-			image:     c.Cluster.Image(),
-			errors:    make(map[string]*protocol.Error),
-			seenUsers: make(map[string]bool),
-			seen:      make(map[metadata.CredentialKey]bool),
+			image:  c.Cluster.Image(),
+			errors: make(map[string]*protocol.Error),
+			seen:   make(map[metadata.CredentialKey]bool),
 		}
 		changes.parseRequest(request)
 
@@ -169,13 +165,12 @@ func tokensOfDeletedUsers(image *metadata.Image, command *metadata.AlterCredenti
 // credentialChanges is a parsed AlterUserSCRAMCredentials request. Each user's changes are applied
 // atomically.
 type credentialChanges struct {
-	image     *metadata.Image
-	set       []metadata.Credential
-	remove    []metadata.CredentialKey
-	users     []string        // in the order of the request
-	seenUsers map[string]bool // set of the names in users
-	seen      map[metadata.CredentialKey]bool
-	errors    map[string]*protocol.Error // first error for each user
+	image  *metadata.Image
+	set    []metadata.Credential
+	remove []metadata.CredentialKey
+	users  []string // in the order of the request, with repetitions
+	seen   map[metadata.CredentialKey]bool
+	errors map[string]*protocol.Error // first error for each user
 }
 
 // parseRequest validates and records each deletion and upsertion.
@@ -217,10 +212,7 @@ func (cc *credentialChanges) parseRequest(request *kmsg.AlterUserSCRAMCredential
 // trackCredential records the credential's user, and rejects that user if the key is invalid or the request
 // alters the credential twice.
 func (cc *credentialChanges) trackCredential(key metadata.CredentialKey) {
-	if !cc.seenUsers[key.User] {
-		cc.seenUsers[key.User] = true
-		cc.users = append(cc.users, key.User)
-	}
+	cc.users = append(cc.users, key.User)
 
 	switch {
 	case key.User == "":
@@ -257,7 +249,7 @@ func (cc *credentialChanges) buildCommand() *metadata.AlterCredentials {
 
 func (cc *credentialChanges) buildResponse(request *kmsg.AlterUserSCRAMCredentialsRequest) kmsg.Response {
 	r := request.ResponseKind().(*kmsg.AlterUserSCRAMCredentialsResponse)
-	for _, user := range cc.users {
+	for _, user := range distinct(cc.users, func(user string) string { return user }) {
 		out := kmsg.NewAlterUserSCRAMCredentialsResponseResult()
 		out.User = user
 		if err := cc.errors[user]; err != nil {
