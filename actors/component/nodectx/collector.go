@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"github.com/troupe-mq/troupe/actors"
+	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
 // Collector collects the responses to concurrent requests. It is safe for concurrent use.
@@ -57,4 +58,13 @@ func (c *Collector[T]) Wait(ctx context.Context, r actors.Runtime) []T {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return slices.Clone(c.results)
+}
+
+// QueryPeers calls query concurrently for each live peer except skipped, and returns the results in
+// the order of Peers.
+func QueryPeers[T any](n *Node, skipped metadata.NodeID, query func(peer metadata.NodeID) T) []T {
+	peers := slices.DeleteFunc(n.Peers(), func(id metadata.NodeID) bool { return id == skipped || !n.Alive(id) })
+	results := make([]T, len(peers))
+	actors.RunInBatches(n, len(peers), len(peers), func(i int) { results[i] = query(peers[i]) })
+	return results
 }

@@ -3,7 +3,6 @@ package controller
 import (
 	"errors"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -112,30 +111,18 @@ func (n supervisorNode) Commit(c metadata.Command) (metadata.Result, error) {
 
 // collectMoveReports collects the reports of this node and all connected peers.
 func (pl *Placer) collectMoveReports() []supervisor.Report {
-	var mu sync.Mutex
-	reports, _ := pl.handleMoves(pl.nodeCtx.ID, rpc.Empty{})
-	var calls []func()
-	for _, peer := range pl.nodeCtx.Peers() {
-		if !pl.nodeCtx.Alive(peer) {
-			continue
+	local, _ := pl.handleMoves(pl.nodeCtx.ID, rpc.Empty{})
+	byPeer := nodectx.QueryPeers(pl.nodeCtx, pl.nodeCtx.ID, func(peer metadata.NodeID) []supervisor.Report {
+		ctx, end := pl.movesTimeouts.Begin(pl.nodeCtx.Context, pl.nodeCtx, peer, movesTimeout)
+		defer end()
+
+		reports, err := movesRPC.Call(ctx, pl.nodeCtx.Transport, peer, rpc.Empty{})
+		if err != nil {
+			return nil
 		}
-
-		calls = append(calls, func() {
-			ctx, end := pl.movesTimeouts.Begin(pl.nodeCtx.Context, pl.nodeCtx, peer, movesTimeout)
-			defer end()
-			resp, err := movesRPC.Call(ctx, pl.nodeCtx.Transport, peer, rpc.Empty{})
-			if err != nil {
-				return
-			}
-
-			mu.Lock()
-			defer mu.Unlock()
-			reports = append(reports, resp...)
-		})
-	}
-
-	actors.RunConcurrently(pl.nodeCtx, calls...)
-	return reports
+		return reports
+	})
+	return append(local, slices.Concat(byPeer...)...)
 }
 
 // movesRPC requests the sizes and the progress of the Raft groups that a node leads.

@@ -2,10 +2,10 @@ package membership
 
 import (
 	"context"
-	"sync/atomic"
+	"slices"
 	"time"
 
-	"github.com/troupe-mq/troupe/actors"
+	"github.com/troupe-mq/troupe/actors/component/nodectx"
 	"github.com/troupe-mq/troupe/actors/component/rpc"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
@@ -35,20 +35,11 @@ func (m *Manager) IsDiskInUse(ctx context.Context, n *metadata.Node) bool {
 	ctx, cancel := m.nodeCtx.Timeout(ctx, 2*diskProbeTimeout)
 	defer cancel()
 
-	var inUse atomic.Bool
-	var calls []func()
-	for _, peer := range m.nodeCtx.Peers() {
-		if peer == n.ID || !m.nodeCtx.Alive(peer) {
-			continue
-		}
-		calls = append(calls, func() {
-			if reported, err := diskInUseRPC.Call(ctx, m.nodeCtx.Transport, peer, query); err == nil && reported {
-				inUse.Store(true)
-			}
-		})
-	}
-	actors.RunConcurrently(m.nodeCtx, calls...)
-	return inUse.Load()
+	reports := nodectx.QueryPeers(m.nodeCtx, n.ID, func(peer metadata.NodeID) bool {
+		inUse, err := diskInUseRPC.Call(ctx, m.nodeCtx.Transport, peer, query)
+		return err == nil && inUse
+	})
+	return slices.Contains(reports, true)
 }
 
 func (m *Manager) handleDiskInUse(_ metadata.NodeID, q diskQuery) (bool, error) {

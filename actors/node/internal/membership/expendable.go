@@ -4,10 +4,9 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
-	"github.com/troupe-mq/troupe/actors"
+	"github.com/troupe-mq/troupe/actors/component/nodectx"
 	"github.com/troupe-mq/troupe/actors/component/rpc"
 	"github.com/troupe-mq/troupe/actors/monitoring/clusterhealth"
 	"github.com/troupe-mq/troupe/actors/node/internal/replicamgr"
@@ -104,23 +103,14 @@ func (m *Manager) DiskLossBlocker(id metadata.NodeID) string {
 	defer cancel()
 
 	expendableRaftGroups := m.ledGroupsWithQuorumWithout(id)
-	var mu sync.Mutex
-	var calls []func()
-	for _, peer := range m.nodeCtx.Peers() {
-		if peer == id || !m.nodeCtx.Alive(peer) {
-			continue
+	byPeer := nodectx.QueryPeers(m.nodeCtx, id, func(peer metadata.NodeID) []storage.RaftGroupID {
+		raftGroups, err := expendableRPC.Call(ctx, m.nodeCtx.Transport, peer, id)
+		if err != nil {
+			m.nodeCtx.Log.Warn("failed to query peer for expendable replicas", "peer", peer, "error", err)
 		}
-		calls = append(calls, func() {
-			more, err := expendableRPC.Call(ctx, m.nodeCtx.Transport, peer, id)
-			if err != nil {
-				m.nodeCtx.Log.Warn("failed to query peer for expendable replicas", "peer", peer, "error", err)
-			}
-			mu.Lock()
-			defer mu.Unlock()
-			expendableRaftGroups = append(expendableRaftGroups, more...)
-		})
-	}
-	actors.RunConcurrently(m.nodeCtx, calls...)
+		return raftGroups
+	})
+	expendableRaftGroups = append(expendableRaftGroups, slices.Concat(byPeer...)...)
 
 	// A leader that is down or did not respond has contributed no Raft groups, so its partitions
 	// count as needing the disk.
