@@ -43,14 +43,11 @@ func buildBatch(writes []*coordination.Write, timestamp int64) batch.Batch {
 
 	b := batch.Build(records)
 	if p := writes[0].Producer; p != coordination.NoProducer {
-		b.SetProducer(p.ID, p.Epoch, noSequence)
+		b.SetProducer(p.ID, p.Epoch, batch.NoSequence)
 		b.SetTransaction(p.Transactional, p.Control)
 	}
 	return b
 }
-
-// noSequence is the sequence number of batches written on behalf of a producer.
-const noSequence = -1
 
 // producerOf returns the producer fields of b.
 func producerOf(b batch.Batch) coordination.Producer {

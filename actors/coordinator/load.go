@@ -109,24 +109,18 @@ func replayLog(machine coordination.StateMachine, from committedLog, start, end 
 			return err
 		}
 
-		before := offset
-		for _, chunk := range chunks {
-			for rest := []byte(chunk); len(rest) > 0; {
-				b, after, ok := batch.Next(rest)
-				if !ok {
-					break
-				}
-				if err := replayBatch(machine, b, corrupt); err != nil {
-					return err
-				}
-				offset = b.NextOffset()
-				rest = after
+		next := logreader.ForEachBatch(chunks, func(b batch.Batch) {
+			if err == nil {
+				err = replayBatch(machine, b, corrupt)
 			}
+		})
+		if err != nil {
+			return err
 		}
-
-		if offset <= before {
+		if next <= offset {
 			return fmt.Errorf("no readable batch at offset %d, before high watermark %d", offset, end)
 		}
+		offset = next
 	}
 	return nil
 }

@@ -141,10 +141,7 @@ func (svc *services) createUsersFromFile(file string) error {
 
 	ctx, cancel := svc.nodeCtx.Timeout(svc.nodeCtx.Context, nodectx.CommandTimeout)
 	defer cancel()
-	result, err := svc.Submit(ctx, metadata.Command{AlterCredentials: &alter})
-	if err == nil && result.Err != nil {
-		err = result.Err
-	}
+	err = svc.meta.Commit(ctx, metadata.Command{AlterCredentials: &alter})
 	if err == nil {
 		svc.nodeCtx.Log.Info("created initial users; the users file is no longer needed",
 			"file", file, "users", len(users))

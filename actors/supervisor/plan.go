@@ -255,17 +255,14 @@ func newPlanState(in planInput) *planState {
 }
 
 func (p *planPartition) toMove() Move {
-	m := Move{
-		Topic:     p.current.Topic,
-		Partition: p.current.Index,
-		RaftGroup: p.current.RaftGroup,
-		Reason:    p.reason,
-		Targets:   p.targets,
+	return Move{
+		Topic:            p.current.Topic,
+		Partition:        p.current.Index,
+		RaftGroup:        p.current.RaftGroup,
+		Reason:           p.reason,
+		Targets:          p.targets,
+		ExpectedReplicas: p.current.ReplicaIDs(),
 	}
-	for _, r := range p.current.Replicas {
-		m.ExpectedReplicas = append(m.ExpectedReplicas, r.ID)
-	}
-	return m
 }
 
 func (p *planPartition) hasTargetOn(n metadata.NodeID) bool {

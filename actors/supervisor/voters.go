@@ -215,8 +215,6 @@ func withVoters(image *metadata.Image, voters []metadata.NodeID) metadata.AlterR
 		}
 	}
 
-	for _, r := range image.Meta.Replicas {
-		c.ExpectedReplicas = append(c.ExpectedReplicas, r.ID)
-	}
+	c.ExpectedReplicas = image.Meta.ReplicaIDs()
 	return c
 }

@@ -41,7 +41,7 @@ func (a *AlterReplicas) apply(i *Image, _ *Result) *protocol.Error {
 	if before == nil {
 		return protocol.Errorf(kerr.UnknownTopicOrPartition, "partition no longer exists")
 	}
-	if a.ExpectedReplicas != nil && !slices.Equal(a.ExpectedReplicas, replicaIDs(before.Replicas)) {
+	if a.ExpectedReplicas != nil && !slices.Equal(a.ExpectedReplicas, before.ReplicaIDs()) {
 		return protocol.Errorf(kerr.InvalidRequest,
 			"the replicas of %s-%d were changed concurrently: refresh the assignment and retry",
 			before.Topic, before.Index)
@@ -195,14 +195,6 @@ func (p *Partition) findReusableReplica(i *Image, t Target) (Replica, bool) {
 		}
 	}
 	return Replica{}, false
-}
-
-func replicaIDs(replicas []Replica) []storage.ReplicaID {
-	out := make([]storage.ReplicaID, len(replicas))
-	for at, r := range replicas {
-		out[at] = r.ID
-	}
-	return out
 }
 
 func (m *ReportMembership) apply(i *Image, _ *Result) *protocol.Error {

@@ -10,7 +10,7 @@ import (
 func TestReassignmentLifecycle(t *testing.T) {
 	h := newFixture(t, 4)
 	h.reassign(1, 2, 3)
-	old := h.reportMembers(20, replicaIDs(h.partition().Replicas), nil)
+	old := h.reportMembers(20, h.partition().ReplicaIDs(), nil)
 
 	// The move allocates a new replica ID on node 4.
 	p := h.reassign(1, 2, 4)
@@ -36,18 +36,18 @@ func TestReassignmentLifecycle(t *testing.T) {
 func TestStaleMembershipReportIgnored(t *testing.T) {
 	h := newFixture(t, 3)
 	p := h.partition()
-	all := replicaIDs(p.Replicas)
+	all := p.ReplicaIDs()
 	h.reportMembers(30, all, nil)
 
 	h.reportMembers(20, all[:2], nil) // a stale report without replica 3
-	if got := replicaIDs(h.partition().Replicas); got[2] != all[2] {
+	if got := h.partition().ReplicaIDs(); got[2] != all[2] {
 		t.Fatalf("stale report replaced replica %d with %d", all[2], got[2])
 	}
 
 	h.mustApply(Command{
 		ReportMembership: &ReportMembership{[]MembershipReport{{p.RaftGroup, p.Version + 7, 40, all[:2], nil}}},
 	})
-	if got := replicaIDs(h.partition().Replicas); got[2] != all[2] {
+	if got := h.partition().ReplicaIDs(); got[2] != all[2] {
 		t.Fatalf("report for another version replaced replica %d with %d", all[2], got[2])
 	}
 }
@@ -55,7 +55,7 @@ func TestStaleMembershipReportIgnored(t *testing.T) {
 func TestReassignmentCancelReinstatesReplica(t *testing.T) {
 	h := newFixture(t, 4)
 	h.reassign(1, 2, 3)
-	h.reportMembers(20, replicaIDs(h.partition().Replicas), nil)
+	h.reportMembers(20, h.partition().ReplicaIDs(), nil)
 	p := h.reassign(1, 2, 4)
 	third, fourth := p.Leaving[0].ID, p.Replicas[2].ID
 
@@ -113,7 +113,7 @@ func TestReplaceReplicaRejectsLastCopy(t *testing.T) {
 func TestCheckReplaceableDuringReassignment(t *testing.T) {
 	h := newFixture(t, 3)
 	before := h.reassign(1)
-	h.reportMembers(20, replicaIDs(before.Replicas), nil)
+	h.reportMembers(20, before.ReplicaIDs(), nil)
 	p := h.reassign(2)
 	h.expectReplicas("2? | 1")
 	old, next := p.Leaving[0].ID, p.Replicas[0].ID
@@ -137,7 +137,7 @@ func TestCheckReplaceableDuringReassignment(t *testing.T) {
 // Apply protects the last copy even if the proposer skipped the check or used a stale image.
 func TestReplaceReplicaRejectsLeavingLastCopy(t *testing.T) {
 	h := newFixture(t, 3)
-	h.reportMembers(20, replicaIDs(h.reassign(1).Replicas), nil)
+	h.reportMembers(20, h.reassign(1).ReplicaIDs(), nil)
 	p := h.reassign(2)
 	replace := Command{ReplaceReplica: &ReplaceReplica{p.RaftGroup, p.Leaving[0].ID}}
 
@@ -153,12 +153,12 @@ func TestReplaceReplicaRejectsLeavingLastCopy(t *testing.T) {
 // older reports ignored.
 func TestRecoveryResetsReportedIndex(t *testing.T) {
 	h := newFixture(t, 3)
-	p := h.reportMembers(1000, replicaIDs(h.reassign(1, 2, 3).Replicas[:2]), nil)
+	p := h.reportMembers(1000, h.reassign(1, 2, 3).ReplicaIDs()[:2], nil)
 	late := MembershipReport{
 		RaftGroup: p.RaftGroup,
 		Version:   p.Version,
 		Index:     2000,
-		Voters:    replicaIDs(p.Replicas)[:1],
+		Voters:    p.ReplicaIDs()[:1],
 	}
 
 	h.mustApply(Command{
@@ -173,7 +173,7 @@ func TestRecoveryResetsReportedIndex(t *testing.T) {
 		t.Errorf("report from before the recovery changed %q to %q", before, got)
 	}
 
-	p = h.reportMembers(20, replicaIDs(h.partition().Replicas), nil)
+	p = h.reportMembers(20, h.partition().ReplicaIDs(), nil)
 	if p.IsReconfiguring() {
 		t.Errorf("report after the recovery was ignored: got replicas %q, want none pending", formatReplicas(p))
 	}
@@ -191,10 +191,10 @@ func TestReadersNeverCountAsVoters(t *testing.T) {
 	h.expectReplicas("1 2 3r?")
 
 	p := h.partition()
-	h.reportMembers(20, replicaIDs(p.Replicas), nil) // still a voter
+	h.reportMembers(20, p.ReplicaIDs(), nil) // still a voter
 	h.expectReplicas("1 2 3r?")
 
-	h.reportMembers(22, replicaIDs(p.Replicas)[:2], replicaIDs(p.Replicas)[2:])
+	h.reportMembers(22, p.ReplicaIDs()[:2], p.ReplicaIDs()[2:])
 	h.expectReplicas("1 2 3r")
 }
 

@@ -109,7 +109,7 @@ func TestRegisterPreservesNodeState(t *testing.T) {
 func TestDecommission(t *testing.T) {
 	h := newFixture(t, 4)
 	h.reassign(1, 2, 3)
-	h.reportMembers(20, replicaIDs(h.partition().Replicas), nil)
+	h.reportMembers(20, h.partition().ReplicaIDs(), nil)
 
 	// A draining node cannot be removed while it has a partition replica.
 	h.mustApply(Command{DrainNode: &DrainNode{Node: 3}})
@@ -117,13 +117,13 @@ func TestDecommission(t *testing.T) {
 
 	// Its metadata vote also prevents the removal.
 	p := h.reassign(1, 2, 4)
-	h.reportMembers(25, replicaIDs(p.Replicas), nil)
+	h.reportMembers(25, p.ReplicaIDs(), nil)
 	h.mustRejectWithText(Command{RemoveNode: &RemoveNode{Node: 3}}, "votes in the metadata")
 
 	// As a metadata reader, it can be removed.
 	targets := []Target{{Node: 1}, {Node: 2}, {Node: 4}, {Node: 3, Role: Reader}}
 	i := h.mustApply(Command{AlterReplicas: &AlterReplicas{RaftGroup: MetaRaftGroup, Targets: targets}})
-	h.reportMetaMembers(30, replicaIDs(i.Meta.Replicas)[:3], replicaIDs(i.Meta.Replicas)[3:])
+	h.reportMetaMembers(30, i.Meta.ReplicaIDs()[:3], i.Meta.ReplicaIDs()[3:])
 	i = h.mustApply(Command{RemoveNode: &RemoveNode{Node: 3}})
 	if got := i.Nodes[3]; got != nil {
 		t.Fatalf("got removed node %+v, want nil", got)

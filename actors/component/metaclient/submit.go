@@ -80,11 +80,7 @@ func (cl *Client) Submit(ctx context.Context, c metadata.Command) (metadata.Resu
 
 // Commit is like Submit, but returns the rejection of a command as an error.
 func (cl *Client) Commit(ctx context.Context, c metadata.Command) error {
-	r, err := cl.Submit(ctx, c)
-	if err == nil && r.Err != nil {
-		return r.Err
-	}
-	return err
+	return metadata.CommandError(cl.Submit(ctx, c))
 }
 
 // RetryOnLeader calls attempt until a metadata leader accepts the request, then waits until the local image includes

@@ -1,13 +1,12 @@
 package metaclient
 
 import (
-	"crypto/rand"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"sync"
 	"time"
 
+	"github.com/troupe-mq/troupe/actors"
 	"github.com/troupe-mq/troupe/actors/component/rpc"
 	"github.com/troupe-mq/troupe/actors/replica"
 )
@@ -94,9 +93,7 @@ func (cl *Client) directReadIndex() (uint64, error) {
 	}
 
 	for attempt := 0; attempt < maxAttempts && cl.node.MetaLeader() >= 0 && !cl.node.Stopped(); attempt++ {
-		var id [8]byte
-		rand.Read(id[:]) // never fails
-		cl.node.MetaReplica().Send(&replica.ReadIndex{ID: binary.BigEndian.Uint64(id[:]), Done: deliver})
+		cl.node.MetaReplica().Send(&replica.ReadIndex{ID: actors.Random(), Done: deliver})
 
 		if cl.node.Wait(retryInterval, done, cl.node.Stopping) == 0 {
 			return index, nil

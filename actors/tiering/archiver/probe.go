@@ -1,8 +1,6 @@
 package archiver
 
 import (
-	"crypto/rand"
-	"encoding/binary"
 	"fmt"
 
 	"github.com/troupe-mq/troupe/actors"
@@ -48,9 +46,7 @@ func (s *services) requireSharedBucket(group storage.RaftGroupID) error {
 		return err
 	}
 
-	var nonce [8]byte
-	rand.Read(nonce[:]) // never fails
-	probe := probeRequest{binary.BigEndian.Uint64(nonce[:])}
+	probe := probeRequest{actors.Random()}
 	key := probe.key(s.node.ID)
 	if err := s.Bucket.Put(s.node.Context, key, []byte(key)); err != nil {
 		return err
@@ -92,15 +88,11 @@ func (s *services) probePeers(peers []metadata.NodeID, probe probeRequest) []err
 	defer cancel()
 
 	errs := make([]error, len(peers))
-	calls := make([]func(), len(peers))
-	for i, peer := range peers {
-		calls[i] = func() {
-			_, errs[i] = probeRPC.Call(ctx, s.node.Transport, peer, probe)
-			if errs[i] == nil {
-				s.sharesBucket.Set(peer, true)
-			}
+	actors.RunInBatches(s.node, len(peers), len(peers), func(i int) {
+		_, errs[i] = probeRPC.Call(ctx, s.node.Transport, peers[i], probe)
+		if errs[i] == nil {
+			s.sharesBucket.Set(peers[i], true)
 		}
-	}
-	actors.RunConcurrently(s.node, calls...)
+	})
 	return errs
 }

@@ -113,13 +113,9 @@ func (c *Coordinator) initProducer(now int64, id string, r *kmsg.InitProducerIDR
 		return kerr.ProducerFenced
 	}
 
-	nextID := int64(None)
-	if t.epoch >= maxProducerEpoch {
-		var err *kerr.Error
-		nextID, err = c.allocateProducerID()
-		if err != nil {
-			return err
-		}
+	nextID, err := c.nextProducerIDIfExhausted(t)
+	if err != nil {
+		return err
 	}
 	return c.writeMetadata(id, t.prepareInit(now, r.TransactionTimeoutMillis, nextID, lastEpoch))
 }

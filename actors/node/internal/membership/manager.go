@@ -2,8 +2,6 @@ package membership
 
 import (
 	"context"
-	"crypto/rand"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"maps"
@@ -11,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/troupe-mq/troupe/actors"
 	"github.com/troupe-mq/troupe/actors/component/metaclient"
 	"github.com/troupe-mq/troupe/actors/component/nodectx"
 	"github.com/troupe-mq/troupe/actors/component/rpc"
@@ -136,7 +135,7 @@ func (m *Manager) LoadIdentity() error {
 	id, err := m.Disk.Node()
 	switch {
 	case errors.Is(err, storage.ErrNotFound):
-		id = storage.Node{NodeID: m.nodeCtx.ID, Incarnation: newIncarnation()}
+		id = storage.Node{NodeID: m.nodeCtx.ID, Incarnation: actors.Random()}
 	case err != nil:
 		return fmt.Errorf("read node record: %w", err)
 	case id.NodeID != m.nodeCtx.ID:
@@ -155,10 +154,4 @@ func (m *Manager) LoadIdentity() error {
 	m.nodeCtx.SetIdentity(&id)
 	m.initCallerWatch()
 	return nil
-}
-
-func newIncarnation() uint64 {
-	var b [8]byte
-	rand.Read(b[:]) // never fails
-	return binary.BigEndian.Uint64(b[:])
 }

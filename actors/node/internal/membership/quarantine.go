@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/troupe-mq/troupe/actors"
 	"github.com/troupe-mq/troupe/actors/component/nodectx"
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/diskspace"
@@ -57,7 +58,7 @@ func QuarantineStore(
 			u, reason, nodeCtx.ID)
 	}
 
-	path, err := replace(retiredNodeRecord(u.Node, newIncarnation()))
+	path, err := replace(retiredNodeRecord(u.Node, actors.Random()))
 	if err != nil {
 		return fmt.Errorf("%w; failed to quarantine the store: %w", u, err)
 	}
@@ -72,7 +73,7 @@ func DisplaceStore(
 	nodeCtx *nodectx.Node, id storage.Node, replace func(cause error, initial storage.Node) (string, error),
 ) error {
 	// The record of the rolled-back peer would separate this node from it.
-	initial := retiredNodeRecord(id, newIncarnation())
+	initial := retiredNodeRecord(id, actors.Random())
 	initial.Peers = nil
 
 	// The first line appears in the status.

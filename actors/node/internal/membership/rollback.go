@@ -143,7 +143,7 @@ func (m *Manager) assignNextRun(id *storage.Node) {
 		id.Run = storage.Run{Incarnation: id.Incarnation}
 	}
 	id.Run.Number++
-	id.Run.ID = newIncarnation()
+	id.Run.ID = actors.Random()
 	id.Run.DurableVersion = m.Disk.DurableVersion()
 }
 
@@ -408,7 +408,7 @@ func (m *Manager) retireDisk(peer metadata.NodeID, rollback string) error {
 		"dir", m.Dir, "peer", peer, "error", rollback)
 	return m.updateRecord(func(id *storage.Node) {
 		initialMembers := id.BootstrapMembers
-		*id = retiredNodeRecord(*id, newIncarnation())
+		*id = retiredNodeRecord(*id, actors.Random())
 		id.RetiredBootstrapMembers = initialMembers
 		m.assignNextRun(id)
 	})

@@ -98,13 +98,9 @@ func (mgr *Manager) replaceIfObsolete(v *replica.View) error {
 
 	mgr.nodeCtx.Log.Warn("replacing a replica to free the full disk; its records are in the object store",
 		"topic", p.Topic, "partition", p.Index, "replica", v.Replica)
-	r, err := mgr.Metadata.Submit(ctx, metadata.Command{
+	return metadata.CommandError(mgr.Metadata.Submit(ctx, metadata.Command{
 		ReplaceReplica: &metadata.ReplaceReplica{RaftGroup: v.RaftGroup, Replica: v.Replica},
-	})
-	if err == nil && r.Err != nil {
-		return r.Err
-	}
-	return err
+	}))
 }
 
 func (mgr *Manager) handleObsolete(_ metadata.NodeID, r localRange) (bool, error) {

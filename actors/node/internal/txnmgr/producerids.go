@@ -70,9 +70,7 @@ func (p *producerIDAllocator) fetchBlock(done chan struct{}) {
 	// cluster, or from a copy of this one, could share its ID with a local producer, whose records
 	// would be discarded as duplicates.
 	result, err := p.mgr.Metadata.Submit(ctx, metadata.ProducerIDBlockCommand(actors.Random()))
-	if err == nil && result.Err != nil {
-		err = result.Err
-	}
+	err = metadata.CommandError(result, err)
 
 	p.mu.Lock()
 	defer p.mu.Unlock()
