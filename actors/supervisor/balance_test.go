@@ -131,7 +131,7 @@ func TestBalanceConvergesWithRacksAndPins(t *testing.T) {
 		// Apply plans until none remains. Only the first move of a discarded plan is applied.
 		discarded := rapid.IntRange(0, 10).Draw(t, "discarded plans")
 		for round := 0; ; round++ {
-			moves := Plan(h.image(), h.usable)
+			moves := h.plan()
 			if len(moves) == 0 {
 				break
 			}

@@ -32,7 +32,7 @@ func TestCordonedNodeReceivesNoReplicas(t *testing.T) {
 	}
 
 	h.mustApply(setNodeConfig(4, configdef.CordonedLogDirs, ""))
-	if len(Plan(h.image(), h.usable)) == 0 {
+	if len(h.plan()) == 0 {
 		t.Error("no moves were planned after uncordoning")
 	}
 }

@@ -89,7 +89,7 @@ func TestLeaderRacksApplyToNewPartitions(t *testing.T) {
 	h.expectLeaders("distant", leaderCounts{1: 0, 2: 0, 3: 6})
 	h.expectLeaders("anywhere", leaderCounts{1: 2, 2: 2, 3: 2})
 	h.expectRacksFirst()
-	if moves := Plan(h.image(), h.usable); len(moves) > 0 {
+	if moves := h.plan(); len(moves) > 0 {
 		t.Errorf("planned %+v after the placement, want no moves", moves)
 	}
 }

@@ -7,14 +7,10 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// PlanMeta returns the reassignment that gives the metadata Raft group its target voter count, on
+// planMeta returns the reassignment that gives the metadata Raft group its target voter count, on
 // eligible nodes and spread evenly over the racks. It returns false if no change is needed or a
 // change is in progress. A voter is not replaced only because its node is down.
-func PlanMeta(image *metadata.Image, usable func(metadata.NodeID) bool) (Move, bool) {
-	return planMeta(image, usable, nil)
-}
-
-// planMeta is like PlanMeta, but also replaces a change that is blocked by a node in longDown.
+// A change that is blocked by a node in longDown is replaced.
 func planMeta(
 	image *metadata.Image, usable func(metadata.NodeID) bool, longDown map[metadata.NodeID]bool,
 ) (Move, bool) {

@@ -12,7 +12,7 @@ func TestPinnedPartitionsAreRepairedButNotBalanced(t *testing.T) {
 	h.mustApply(metadata.Command{CreateTopic: &metadata.CreateTopic{ // one rack and one preferred leader
 		Name: "t", ID: metadata.TopicID{1}, Placement: slices.Repeat([][]metadata.NodeID{{1, 3}}, 6), Pin: true,
 	}})
-	if moves := Plan(h.image(), h.usable); len(moves) > 0 {
+	if moves := h.plan(); len(moves) > 0 {
 		t.Fatalf("planned moves of pinned partitions: %+v", moves)
 	}
 
@@ -32,7 +32,7 @@ func TestPinnedPartitionsAreRepairedButNotBalanced(t *testing.T) {
 	}
 
 	h.mustApply(metadata.Command{UnpinReplicas: &metadata.UnpinReplicas{}})
-	if len(Plan(h.image(), h.usable)) == 0 {
+	if len(h.plan()) == 0 {
 		t.Error("no moves were planned after unpinning")
 	}
 }

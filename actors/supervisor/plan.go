@@ -56,20 +56,6 @@ type Move struct {
 	Targets          []metadata.Target   `json:"Targets"`
 }
 
-// Plan returns the reassignments that repair and balance the cluster, most urgent first.
-// Afterwards, draining nodes are empty, lost replicas are replaced, and each partition has its
-// target voter count in as many racks as possible. Replica and preferred leader counts on usable
-// nodes differ by at most one, for each topic and in total, where racks and pinned partitions allow it.
-// Voters in a topic's preferred leader racks precede the other replicas.
-// Plan is deterministic and prefers changes that copy no additional data.
-//
-// Unusable, cordoned and unmatched nodes receive no replicas, and lose replicas only if they are
-// draining. Pinned partitions count toward node load, but are only repaired, as are all while
-// rebalancing is paused.
-func Plan(image *metadata.Image, usable func(metadata.NodeID) bool) []Move {
-	return computePlan(planInput{image: image, usable: usable})
-}
-
 // planInput describes the cluster to be planned: its current placement, and the nodes that may
 // receive replicas.
 type planInput struct {
@@ -81,7 +67,16 @@ type planInput struct {
 	internal int                      // target voter count for internal topics
 }
 
-// computePlan implements Plan with the supervisor's additional inputs.
+// computePlan returns the reassignments that repair and balance the cluster, most urgent first.
+// Afterwards, draining nodes are empty, lost replicas are replaced, and each partition has its
+// target voter count in as many racks as possible. Replica and preferred leader counts on usable
+// nodes differ by at most one, for each topic and in total, where racks and pinned partitions
+// allow it. Voters in a topic's preferred leader racks precede the other replicas.
+// The plan is deterministic and prefers changes that copy no additional data.
+//
+// Unusable, cordoned and unmatched nodes receive no replicas, and lose replicas only if they are
+// draining. Pinned partitions count toward node load, but are only repaired, as are all while
+// rebalancing is paused.
 func computePlan(in planInput) []Move {
 	s := newPlanState(in)
 

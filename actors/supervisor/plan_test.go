@@ -62,6 +62,10 @@ func testNodes(n, racks int) (all []metadata.Node) {
 
 func (tc *testCluster) image() *metadata.Image { return tc.m.Image() }
 
+func (tc *testCluster) plan() []Move {
+	return computePlan(planInput{image: tc.image(), usable: tc.usable})
+}
+
 func (tc *testCluster) usable(n metadata.NodeID) bool { return !tc.down[n] }
 
 // applyCommand applies c. Registered nodes default to this build's features.
@@ -157,7 +161,7 @@ func (tc *testCluster) runUntilStable() (placed int) {
 	s := New(Limits{Moves: 6, PerNode: 2, Bytes: 1 << 30, LeaderChanges: 3})
 	for round := 0; ; round++ {
 		if round > 5_000 {
-			tc.t.Fatalf("not converged after %d rounds: %+v", round, Plan(tc.image(), tc.usable))
+			tc.t.Fatalf("not converged after %d rounds: %+v", round, tc.plan())
 		}
 
 		before := tc.image().NextReplica
@@ -284,7 +288,7 @@ func TestPlanMinimizesMovesToNewNode(t *testing.T) {
 	for i := range 10 {
 		h.placeTopic(fmt.Sprint("t", i), 100, 3)
 	}
-	if moves := Plan(h.image(), h.usable); len(moves) > 0 {
+	if moves := h.plan(); len(moves) > 0 {
 		t.Fatalf("got %d moves after initial placement, want 0; first: %+v", len(moves), moves[0])
 	}
 
@@ -337,7 +341,7 @@ func TestDrainFailedNode(t *testing.T) {
 	h.placeTopic("t", 12, 3)
 
 	h.down[1] = true
-	if moves := Plan(h.image(), h.usable); len(moves) > 0 {
+	if moves := h.plan(); len(moves) > 0 {
 		t.Fatalf("downtime alone caused a move: %+v", moves[0])
 	}
 
@@ -356,7 +360,7 @@ func TestLostDiskIsRebuilt(t *testing.T) {
 	h.placeTopic("t", 6, 3)
 
 	h.mustApply(metadata.Command{ReplaceNode: &metadata.ReplaceNode{Node: 3}})
-	if moves := Plan(h.image(), h.usable); len(moves) > 0 {
+	if moves := h.plan(); len(moves) > 0 {
 		t.Fatalf("moved before the node is back: %+v", moves[0])
 	}
 
@@ -384,7 +388,7 @@ func TestRecoveredNodeIsRebalanced(t *testing.T) {
 	h.checkTotalsBalanced()
 }
 
-// The guarantees of Plan hold for random clusters and node changes.
+// The guarantees of computePlan hold for random clusters and node changes.
 func TestPlanInvariants(t *testing.T) {
 	proptest.Check(t, longtest.Size(25, 100), func(t *rapid.T) {
 		h := &testCluster{t: t}
@@ -400,7 +404,7 @@ func TestPlanInvariants(t *testing.T) {
 
 		placed := h.runUntilStable()
 
-		if moves := Plan(h.image(), h.usable); len(moves) > 0 {
+		if moves := h.plan(); len(moves) > 0 {
 			t.Fatalf("moves planned after convergence: %+v", moves)
 		}
 		if placed < lowest {

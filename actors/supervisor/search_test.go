@@ -34,7 +34,7 @@ func BenchmarkPlan(b *testing.B) {
 
 			b.ReportAllocs()
 			for b.Loop() {
-				Plan(image, h.usable)
+				computePlan(planInput{image: image, usable: h.usable})
 			}
 		})
 	}
@@ -51,12 +51,12 @@ func TestPlanScalesToManyPartitions(t *testing.T) {
 	h.completeMoves()
 
 	h.mustApply(metadata.Command{RegisterNode: &metadata.RegisterNode{Node: metadata.Node{ID: 7, Incarnation: 7}}})
-	if got, want := len(Plan(h.image(), h.usable)), partitions*3/7; got < want {
+	if got, want := len(h.plan()), partitions*3/7; got < want {
 		t.Errorf("planned %d moves after adding a node, want at least %d", got, want)
 	}
 
 	h.mustApply(metadata.Command{DrainNode: &metadata.DrainNode{Node: 1}})
-	if got, want := len(Plan(h.image(), h.usable)), partitions/2; got < want {
+	if got, want := len(h.plan()), partitions/2; got < want {
 		t.Errorf("planned %d moves after draining a node, want at least %d", got, want)
 	}
 }

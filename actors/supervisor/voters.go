@@ -12,7 +12,7 @@ import (
 
 // The cluster determines the number of metadata voters, spreads them over racks and excludes
 // draining nodes. Operators may choose within these rules. AddVoter and RemoveVoter accept only
-// changes that PlanMeta would not revert. Any other change would report success, and the supervisor
+// changes that planMeta would not revert. Any other change would report success, and the supervisor
 // would then silently undo it (ADR 15). They reject such a change with INVALID_REQUEST, and the
 // message states the remedy.
 

@@ -13,12 +13,12 @@ import (
 	"github.com/troupe-mq/troupe/storage/storagetest/proptest"
 )
 
-// convergeMetadataVoters applies PlanMeta until it returns no change.
+// convergeMetadataVoters applies planMeta until it returns no change.
 func (tc *testCluster) convergeMetadataVoters() {
 	tc.t.Helper()
 	for round := 0; ; round++ {
 		tc.completeMoves()
-		m, ok := PlanMeta(tc.image(), tc.usable)
+		m, ok := planMeta(tc.image(), tc.usable, nil)
 		if !ok {
 			return
 		}

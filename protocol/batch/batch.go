@@ -81,9 +81,6 @@ func (b Batch) LastOffsetDelta() int32 { return b.i32(deltaAt) }
 // LeaderEpoch is the epoch of the leader that appended the batch.
 func (b Batch) LeaderEpoch() int32 { return b.i32(epochAt) }
 
-// Magic is the format's version.
-func (b Batch) Magic() int8 { return int8(b[magicAt]) }
-
 // Attributes returns the compression codec and flag bits.
 func (b Batch) Attributes() int16 { return b.i16(attributeAt) }
 

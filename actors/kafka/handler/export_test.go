@@ -12,7 +12,7 @@ import (
 
 // ValidateBatch runs the Produce checks that follow header validation, for use in benchmarks.
 func ValidateBatch(t *metadata.Topic, b batch.Batch) *protocol.Error {
-	d := &batchValidator{topic: t, now: time.Now().UnixMilli(), settings: t.Settings()}
+	d := &batchValidator{now: time.Now().UnixMilli(), settings: t.Settings()}
 	_, err := d.validate(b)
 	if t.Settings().MinInSync > 1 {
 		return protocol.Errorf(kerr.NotEnoughReplicas, "")

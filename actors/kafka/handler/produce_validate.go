@@ -30,7 +30,6 @@ var compressionSlots = make(chan struct{}, max(2, runtime.GOMAXPROCS(0)))
 
 // batchValidator validates a produced batch against its topic's settings.
 type batchValidator struct {
-	topic             *metadata.Topic
 	settings          *metadata.TopicSettings
 	now               int64                // ms since the epoch
 	recordErrorBudget int                  // maximum number of per-record errors to report
@@ -45,7 +44,7 @@ type batchValidator struct {
 }
 
 func newBatchValidator(c LocalNode, t *metadata.Topic) *batchValidator {
-	return &batchValidator{topic: t, now: c.Runtime().Now().UnixMilli(), settings: t.Settings()}
+	return &batchValidator{now: c.Runtime().Now().UnixMilli(), settings: t.Settings()}
 }
 
 // validate verifies the records of a batch whose header is already checked. It returns the batch to

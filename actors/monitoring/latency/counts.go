@@ -50,14 +50,6 @@ func (c Counts) combine(other Counts, sum uint64, op func(a, b uint64) uint64) C
 	return out
 }
 
-// Mean returns the arithmetic mean, or 0 if the histogram is empty.
-func (c Counts) Mean() float64 {
-	if c.Count == 0 {
-		return 0
-	}
-	return float64(c.Sum) / float64(c.Count)
-}
-
 // Quantile returns the q-quantile (0 to 1), overestimated by at most 1/16, or 0 if the histogram is
 // empty.
 func (c Counts) Quantile(q float64) int64 {

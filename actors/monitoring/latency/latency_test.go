@@ -59,7 +59,7 @@ func TestCountsSince(t *testing.T) {
 	h.Record(1000)
 	h.Record(7)
 	d := h.Read().Since(before)
-	if d.Count != 2 || d.Sum != 1007 || d.Mean() != 503.5 {
+	if d.Count != 2 || d.Sum != 1007 {
 		t.Fatalf("Since = %+v, want count 2 and sum 1007", d)
 	}
 	if d.Quantile(0.5) != 7 || d.Quantile(1) < 1000 {
@@ -110,8 +110,8 @@ func TestNegativeAndNil(t *testing.T) {
 	if none.Read().Count != 0 || len(clock.Read()) != 0 {
 		t.Fatal("nil receiver returned samples")
 	}
-	if (Counts{}).Quantile(0.5) != 0 || (Counts{}).Mean() != 0 {
-		t.Fatal("empty Counts has a nonzero quantile or mean")
+	if (Counts{}).Quantile(0.5) != 0 {
+		t.Fatal("empty Counts has a nonzero quantile")
 	}
 }
 

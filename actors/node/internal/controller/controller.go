@@ -17,7 +17,6 @@ import (
 // LeaderTracker provides the known leader of each Raft group.
 type LeaderTracker interface {
 	LeaderOf(storage.RaftGroupID) clusterinfo.LeaderAndISR
-	Updates() *nodectx.Signal
 	// IsIneligible reports whether a node must not hold leaderships.
 	IsIneligible(metadata.NodeID) bool
 }

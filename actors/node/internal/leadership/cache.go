@@ -170,26 +170,21 @@ func (l *leaderCache) pruneDeleted(i *metadata.Image) {
 
 // announcementsToSend returns all local announcements if all is set. Otherwise it returns the
 // unsent announcements and marks them sent.
-func (l *leaderCache) announcementsToSend(all bool) []announcement {
+func (l *leaderCache) announcementsToSend(all bool) (announcements []announcement) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 
-	var announcements []announcement
-	if all {
-		for _, s := range slices.Sorted(maps.Keys(l.leaders)) {
-			if a := l.leaders[s]; a.node == l.self {
-				announcements = append(announcements, a)
-			}
-		}
-		return announcements
+	raftGroups := maps.Keys(l.leaders)
+	if !all {
+		raftGroups = maps.Keys(l.unsent)
+		defer clear(l.unsent)
 	}
 
-	for _, s := range slices.Sorted(maps.Keys(l.unsent)) {
+	for _, s := range slices.Sorted(raftGroups) {
 		if a := l.leaders[s]; a.node == l.self {
 			announcements = append(announcements, a)
 		}
 	}
-	clear(l.unsent)
 	return announcements
 }
 

@@ -13,7 +13,6 @@ import (
 // Replicas provides access to the running local replicas.
 type Replicas interface {
 	All() []*replica.Ref
-	Each(f func(*replica.Ref))
 }
 
 // Metadata provides the barrier that must precede every deletion. See metaclient.Client.

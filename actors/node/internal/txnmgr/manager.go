@@ -23,7 +23,6 @@ import (
 // LeaderTracker provides the known leader of each Raft group.
 type LeaderTracker interface {
 	LeaderOf(storage.RaftGroupID) clusterinfo.LeaderAndISR
-	Updates() *nodectx.Signal
 }
 
 // Options holds the dependencies of a Manager.

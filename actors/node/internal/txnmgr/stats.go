@@ -118,17 +118,13 @@ func (m *Manager) ProducersWithOpenTxns(ctx context.Context, producers []int64) 
 		filter.Producers[id] = true
 	}
 
-	var failed atomic.Bool
 	responses := nodectx.NewCollector[[]kmsg.ListTransactionsResponseTransactionState]()
 	count := m.DoAll(
 		func(now int64, c *txn.Coordinator) { responses.Add(c.List(now, filter)) },
-		func(*protocol.Error) {
-			failed.Store(true)
-			responses.Add()
-		})
+		func(*protocol.Error) { responses.Add() })
 	responses.Expect(count)
 	got := responses.Wait(ctx, m.nodeCtx)
-	if failed.Load() || len(got) < count {
+	if len(got) < count {
 		return nil, errCoordinatorUnavailable
 	}
 
