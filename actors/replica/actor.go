@@ -552,31 +552,16 @@ func (a *Actor) rejectMessages(messages []any) {
 		switch m := m.(type) {
 		case *Checkpoint:
 			m.Done()
-			continue
 		case *GetStatus:
 			a.stats.statusRequests = append(a.stats.statusRequests, m)
-			continue
 		case *DescribeProducers:
 			m.reject(errQuarantined(a.fatalErr)) // the producer state may be corrupt
-			continue
-		}
-
-		if !isControlMessage(m) {
-			a.handler.enqueueRequest(m)
+		default:
+			a.handler.enqueueRequest(m) // ignores the messages that expect no response
 		}
 	}
 
 	a.handler.failPending(errQuarantined(a.fatalErr))
-}
-
-func isControlMessage(m any) bool {
-	switch m.(type) {
-	case *Step, *writeDurable, *Tick, *Unreachable, *ChunkReceived, *PinLog, *sendPermitGranted, *CorruptionDetected,
-		*NodeDown, *TransferLeadership, *SetDraining, *MembersChanged, *startMessage,
-		*ReadIndex, *Resign, *permitGranted, *TermLearned, *DiscardEntries:
-		return true
-	}
-	return false
 }
 
 // Stopped implements actors.Actor: it fails all pending requests.

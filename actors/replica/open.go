@@ -88,11 +88,7 @@ func OpenMetadata(o Options, l metadata.LocalConfig, spawn Spawner, publishImage
 	machine := metadata.NewMachineForNode(l)
 	handler := &metadataHandler{machine: machine, publish: publishImage, minIndex: o.State.Commit}
 	timings := &latencyTracker{metrics: o.Metrics}
-	ref, err := openActor(o, machine, handler, timings, newEntryTracer(o), true, spawn)
-	if err != nil {
-		return nil, err
-	}
-	return ref, nil
+	return openActor(o, machine, handler, timings, newEntryTracer(o), true, spawn)
 }
 
 func openActor(
