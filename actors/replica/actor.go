@@ -580,5 +580,5 @@ func (a *Actor) Stopped() {
 	a.ref.FinalCounters.Store(a.buildStatus().Counts)
 
 	// No further view is published, so wake the waiting fetches to fail or be redirected.
-	a.ref.viewPublisher.notifyWatchers()
+	a.ref.NotifyWatchers()
 }

@@ -118,9 +118,6 @@ func (r *Ref) IsConfirmed() bool { return r.confirmed.Load() }
 // CommittedOnDisk returns a recent result of raft.Replica.CommittedOnDisk.
 func (r *Ref) CommittedOnDisk() uint64 { return r.committed.Load() }
 
-// NotifyWatchers makes the waiting fetches read again.
-func (r *Ref) NotifyWatchers() { r.notifyWatchers() }
-
 // NeedsEveryTick reports whether ticks must be delivered individually, because the replica holds an
 // election permit or is transferring leadership.
 func (r *Ref) NeedsEveryTick() bool {

@@ -52,4 +52,4 @@ func (r *UpdateRemote) reject(cause *protocol.Error) { r.Done(cause) }
 func (r *UpdateRemote) OnUndelivered() { r.reject(notLeader(0)) }
 
 // OnLoaded implements remotecache.Waiter. It causes waiting fetches to read again.
-func (v *viewPublisher) OnLoaded() { v.notifyWatchers() }
+func (v *viewPublisher) OnLoaded() { v.NotifyWatchers() }

@@ -1,7 +1,6 @@
 package replica
 
 import (
-	"sync"
 	"sync/atomic"
 
 	"go.etcd.io/raft/v3/raftpb"
@@ -82,39 +81,17 @@ type viewPublisher struct {
 	logs    logreader.Shared
 	expiry  tailExpiry
 
-	mu       sync.Mutex
-	watchers map[*watcher]struct{}
+	Watchers // notified after each published View, and when the replica stops
 }
-
-type watcher struct{ wake func() }
 
 // View returns the newest view, never nil.
 func (v *viewPublisher) View() *View { return v.current.Load() }
-
-// Watch calls wake after every View published from now on, until cancel is called. wake must be
-// cheap and must not block; it may be called once more while cancel runs.
-func (v *viewPublisher) Watch(wake func()) (cancel func()) {
-	w := &watcher{wake: wake}
-
-	v.mu.Lock()
-	if v.watchers == nil {
-		v.watchers = make(map[*watcher]struct{})
-	}
-	v.watchers[w] = struct{}{}
-	v.mu.Unlock()
-
-	return func() {
-		v.mu.Lock()
-		delete(v.watchers, w)
-		v.mu.Unlock()
-	}
-}
 
 // publish stores view and notifies the watchers.
 func (v *viewPublisher) publish(view *View) {
 	// A watcher that was woken first could read the old view and wait again, missing this change.
 	v.setView(view)
-	v.notifyWatchers()
+	v.NotifyWatchers()
 }
 
 // setView stores view without notifying the watchers.
@@ -122,14 +99,4 @@ func (v *viewPublisher) setView(view *View) {
 	v.current.Store(view)
 	v.logs.Publish(&view.Log)
 	v.expiry.hasEntries.Store(view.HasTail())
-}
-
-// notifyWatchers wakes all watchers. It is also called when the replica stops, so that waiting
-// fetches can fail or be redirected.
-func (v *viewPublisher) notifyWatchers() {
-	v.mu.Lock()
-	defer v.mu.Unlock()
-	for w := range v.watchers {
-		w.wake()
-	}
 }

@@ -29,7 +29,7 @@ type actor struct {
 	target   Target
 	send     func(message any)
 	unwatch  func()
-	*waiters
+	waiters  replica.Watchers // notified when records may be available
 
 	phase  phase
 	demand demand
@@ -148,7 +148,7 @@ func (a *actor) HandleBatch(messages []any) {
 
 	a.scheduleTimer(now)
 	if a.wakeWaiters && a.shouldWakeWaiters() {
-		a.wake()
+		a.waiters.NotifyWatchers()
 	}
 	a.wakeWaiters = false
 
@@ -160,7 +160,7 @@ func (a *actor) Stopped() {
 	a.unwatch()
 	a.unloadState(errNotLeader)
 	a.scheduleTimer(0)
-	a.wake()
+	a.waiters.NotifyWatchers()
 }
 
 // checkLeadership unloads the state if the replica lost leadership or its epoch changed.

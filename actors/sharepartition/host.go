@@ -151,7 +151,7 @@ func (h *Host) Watch(target Target, member string, wake func()) (cancel func()) 
 
 	if handle, err := h.getOrSpawnLocked(target, member); err == nil {
 		handle.unused = false
-		return handle.actor.add(wake)
+		return handle.actor.waiters.Watch(wake)
 	}
 	return func() {}
 }
@@ -208,7 +208,6 @@ func (h *Host) spawnLocked(target Target) (*actorHandle, error) {
 		host:     h,
 		sequence: h.started,
 		target:   target,
-		waiters:  &waiters{},
 		epoch:    -1,
 		traces:   traceTracker{tracer: h.options.Tracer, target: target},
 	}
@@ -277,34 +276,5 @@ func (h *Host) stopLocked(p *actor) {
 	if address := h.running[p]; address != nil {
 		delete(h.running, p)
 		address.Stop(func() {})
-	}
-}
-
-// waiters holds the callbacks to run when records may be available.
-type waiters struct {
-	mu  sync.Mutex
-	all map[*func()]bool
-}
-
-func (w *waiters) add(wake func()) (cancel func()) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-
-	if w.all == nil {
-		w.all = make(map[*func()]bool)
-	}
-	w.all[&wake] = true
-	return func() {
-		w.mu.Lock()
-		defer w.mu.Unlock()
-		delete(w.all, &wake)
-	}
-}
-
-func (w *waiters) wake() {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	for f := range w.all {
-		(*f)()
 	}
 }
