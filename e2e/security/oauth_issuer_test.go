@@ -1,9 +1,12 @@
 package security
 
 import (
+	"context"
 	"errors"
 	"fmt"
+	"net"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -90,8 +93,9 @@ func TestRestartDuringIssuerOutage(t *testing.T) {
 	if err := c.Broker(1).CheckReady(); !strings.Contains(fmt.Sprint(err), "OAuth signing keys") {
 		t.Errorf("got readiness %v, want an error about the missing keys", err)
 	}
-	if err := logIn(t, addrs[0], token); err == nil || errors.Is(err, kerr.SaslAuthenticationFailed) {
-		t.Errorf("got %v for a valid token, want a closed connection", err)
+	// The node resets a connection only before its response to SaslHandshake.
+	if err := logIn(t, addrs[0], token); !errors.Is(err, syscall.ECONNRESET) {
+		t.Errorf("got %v for a valid token, want a reset connection", err)
 	}
 	polltest.Until(t, "the missing keys block the next restart", func() bool {
 		blockers := hooks.Node(c.Broker(2)).StopBlockers(t.Context(), 2)
@@ -108,4 +112,42 @@ func TestRestartDuringIssuerOutage(t *testing.T) {
 	if err := logIn(t, addrs[0], token); err != nil {
 		t.Errorf("after the outage: %v", err)
 	}
+}
+
+func TestOAuthOnlyListenerRefusesConnectionsWithoutKeys(t *testing.T) {
+	i := oauthserver.Start(t)
+	options := []troupetest.Option{
+		troupetest.Listener("SASL_PLAINTEXT"), troupetest.Setting("sasl.enabled.mechanisms", "OAUTHBEARER"),
+		troupetest.Setting("listener.name.sasl_plaintext.proxy.protocol.addresses", "127.0.0.1"),
+	}
+	for name, value := range i.Settings() {
+		options = append(options, troupetest.Setting(name, value))
+	}
+	c := inprocess.Start(t, options...)
+	address := c.ListenerAddresses("SASL_PLAINTEXT")[0]
+	token := oauth.Auth{Token: i.Token("alice")}.AsMechanism()
+
+	// A port that opens late must also accept the PROXY protocol.
+	proxied := kgo.Dialer(func(ctx context.Context, network, address string) (net.Conn, error) {
+		conn, err := new(net.Dialer).DialContext(ctx, network, address)
+		if err == nil {
+			_, err = fmt.Fprint(conn, "PROXY TCP4 192.0.2.1 192.0.2.2 1000 443\r\n")
+		}
+		return conn, err
+	})
+	if err := logIn(t, address, token, proxied); err != nil {
+		t.Fatalf("before the outage: %v", err)
+	}
+
+	// The second restart stops a node that is still waiting for its keys.
+	i.SetDown(true)
+	for range 2 {
+		c.Restart(1)
+		if err := logIn(t, address, token, proxied); !errors.Is(err, syscall.ECONNREFUSED) {
+			t.Fatalf("during the outage: got %v, want a refused connection", err)
+		}
+	}
+
+	i.SetDown(false)
+	polltest.Until(t, "the listener accepts the token", func() bool { return logIn(t, address, token, proxied) == nil })
 }

@@ -1,9 +1,12 @@
 package handler
 
 import (
+	"fmt"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/troupe-mq/troupe/actors/kafka/server"
 	"github.com/troupe-mq/troupe/protocol"
 )
 
@@ -21,6 +24,12 @@ func saslHandshake(c *Call) {
 	r.SupportedMechanisms = []string{}
 
 	if session := c.Connection.Session; session != nil {
+		if err := session.CheckMechanism(request.Mechanism); err != nil {
+			// KafkaJS tries its next bootstrap server only after a reset.
+			c.CloseConnection(fmt.Errorf("%w: %w", server.ErrUnavailable, err))
+			return
+		}
+
 		r.ErrorCode = 0
 		var err *kerr.Error
 		r.SupportedMechanisms, err = session.Handshake(request.Mechanism, request.Version)

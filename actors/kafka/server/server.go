@@ -199,10 +199,11 @@ type Server struct {
 	httpMemory        HTTPMemory
 	metrics           serverMetrics
 	listeners         []net.Listener
-	connectionRate    *rate.Limiter  // shared by all listeners
-	lastConnID        atomic.Uint64  // most recently assigned connection ID
-	stopping          chan struct{}  // closed when no more requests are read
-	running           sync.WaitGroup // acceptors, readers and writers
+	deferred          []deferredListener // their entries in listeners are closed
+	connectionRate    *rate.Limiter      // shared by all listeners
+	lastConnID        atomic.Uint64      // most recently assigned connection ID
+	stopping          chan struct{}      // closed when no more requests are read
+	running           sync.WaitGroup     // acceptors, readers and writers
 	// orphans tracks the cleanup of requests whose connection has closed. It ends when the handlers
 	// finish, and Close does not wait for it.
 	orphans sync.WaitGroup
@@ -256,13 +257,28 @@ func Listen(o Options) (*Server, error) {
 	s.httpMemory = HTTPMemory{Login: s.preauthBudget.newHTTPBudget(), Requests: s.budget.newHTTPBudget()}
 
 	for _, l := range o.Listeners {
-		ln, err := keepAlive.Listen(context.Background(), "tcp", l.Listen)
+		pendingKeys := o.Security.Listener(l.Name).PendingKeys()
+		ln, err := s.listen(l.Name, l.Listen)
 		if err != nil {
-			return nil, errors.Join(fmt.Errorf("listen for clients (%s) on %s: %w", l.Name, l.Listen, err), s.Close())
+			return nil, errors.Join(err, s.Close())
 		}
-		s.listeners = append(s.listeners, AcceptProxies(ln, o.Security.Proxies(l.Name), o.Logger))
+		if pendingKeys != nil {
+			_ = ln.Close() // It has validated the address and assigned the port.
+			s.deferred = append(s.deferred,
+				deferredListener{name: l.Name, address: ln.Addr().String(), keys: pendingKeys})
+		}
+		s.listeners = append(s.listeners, ln)
 	}
 	return s, nil
+}
+
+// listen opens the port of the named listener.
+func (s *Server) listen(name, address string) (net.Listener, error) {
+	ln, err := keepAlive.Listen(context.Background(), "tcp", address)
+	if err != nil {
+		return nil, fmt.Errorf("listen for clients (%s) on %s: %w", name, address, err)
+	}
+	return AcceptProxies(ln, s.options.Security.Proxies(name), s.options.Logger), nil
 }
 
 // Addresses returns the bound addresses in the order of Options.Listeners.
@@ -278,6 +294,9 @@ func (s *Server) Addresses() []net.Addr {
 func (s *Server) Start() {
 	for i, l := range s.listeners {
 		s.startGoroutine(&s.running, func() { s.accept(s.options.Listeners[i].Name, l) })
+	}
+	for _, l := range s.deferred {
+		s.startGoroutine(&s.running, func() { s.acceptDeferred(l) })
 	}
 	if slices.ContainsFunc(s.options.Listeners, s.canRevoke) {
 		s.startGoroutine(&s.running, s.watchRevocations)

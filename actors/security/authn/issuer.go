@@ -54,6 +54,7 @@ type keySet struct {
 	refreshInterval time.Duration
 	now             func() time.Time
 	keys            atomic.Pointer[jose.JSONWebKeySet]
+	fetched         chan struct{} // closed once keys is set
 
 	mu        sync.Mutex // held during a fetch
 	lastFetch time.Time  // completion time of the last fetch, successful or not
@@ -67,7 +68,8 @@ const jwksURLSetting = "sasl.oauthbearer.jwks.endpoint.url"
 
 // newKeyLookup returns a function that finds signing keys by ID, configured by
 // sasl.oauthbearer.jwks.*.
-func (s *Security) newKeyLookup(in listenerSettings, endpoint string) (keyLookup, error) {
+func (l *Listener) newKeyLookup(in listenerSettings, endpoint string) (keyLookup, error) {
+	s := l.security
 	u, err := url.Parse(endpoint)
 	if err != nil { // omit err, which quotes parts of the URL
 		return nil, fmt.Errorf(
@@ -96,6 +98,7 @@ func (s *Security) newKeyLookup(in listenerSettings, endpoint string) (keyLookup
 			url:             endpoint,
 			refreshInterval: max(interval, jwksRetryInterval),
 			now:             s.options.Now,
+			fetched:         make(chan struct{}),
 		}
 		if k.trust, err = s.openJWKSTrustStore(in); err != nil {
 			return nil, err
@@ -104,6 +107,7 @@ func (s *Security) newKeyLookup(in listenerSettings, endpoint string) (keyLookup
 			return nil, err
 		}
 		s.keySets = append(s.keySets, k)
+		l.keySet = k
 		return k.find, nil
 	}
 
@@ -137,10 +141,25 @@ func (k *keySet) fetchIfStale(ctx context.Context, maxAge time.Duration) error {
 	set, err := k.fetchLocked(ctx)
 	k.lastFetch = k.now() // waiters reuse this result, so a hanging issuer delays them only once
 	k.lastErr = err
-	if err == nil {
-		k.keys.Store(set)
+	if err == nil && k.keys.Swap(set) == nil {
+		close(k.fetched)
 	}
 	return err
+}
+
+// lacksKeys reports whether the listener has no keys from its issuer, even after a fetch.
+func (l *Listener) lacksKeys() bool {
+	k := l.keySet
+	return k != nil && k.keys.Load() == nil && k.fetchIfStale(context.Background(), minJWKSFetchInterval) != nil
+}
+
+// PendingKeys returns nil unless the listener enables only OAUTHBEARER and cannot fetch its first
+// keys. It then returns a channel that is closed when they arrive. l may be nil.
+func (l *Listener) PendingKeys() <-chan struct{} {
+	if l == nil || len(l.mechanisms) > 1 || !l.lacksKeys() {
+		return nil
+	}
+	return l.keySet.fetched
 }
 
 // checkKeys returns an error until the keys of every issuer have been fetched. A later outage is

@@ -26,6 +26,7 @@ type Listener struct {
 	requiresClientCert bool // ssl.client.auth is required
 	rules              rules
 	mechanisms         []mechanism   // in the order of the settings
+	keySet             *keySet       // nil unless OAUTHBEARER uses a remote issuer
 	failureDelay       time.Duration // delay before reporting a failed login
 }
 

@@ -165,6 +165,16 @@ func (s *Session) CheckRequest(key int16) error {
 	return s.CheckRevoked()
 }
 
+// CheckMechanism returns an error if no login with the mechanism can be verified yet. The caller
+// must then close the connection instead of calling Handshake, because KafkaJS takes any later
+// failure for a wrong token.
+func (s *Session) CheckMechanism(mechanism string) error {
+	if mechanism == sasl.NameOAuthBearer && s.listener.lacksKeys() {
+		return s.reject(mechanism, errKeysUnavailable)
+	}
+	return nil
+}
+
 // Handshake handles SaslHandshake. It starts an exchange for the requested mechanism and returns
 // the enabled mechanisms.
 func (s *Session) Handshake(mechanism string, version int16) ([]string, *kerr.Error) {

@@ -58,7 +58,7 @@ func (l *Listener) configureOAuthBearer(in listenerSettings) (exchangeFactory, e
 
 	v.skew = time.Duration(in.value("sasl.oauthbearer.clock.skew.seconds").Int()) * time.Second
 	var err error
-	if v.keys, err = l.security.newKeyLookup(in, endpoint); err != nil {
+	if v.keys, err = l.newKeyLookup(in, endpoint); err != nil {
 		return nil, err
 	}
 
