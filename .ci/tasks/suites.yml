@@ -320,10 +320,12 @@ tasks:
     cmds: [e2e/fixtures/check dist]
 
   release:chart:
-    summary: Lint and render the Helm chart
+    summary: Lint and render the Helm chart, and validate its routes and node settings
+    deps: [binary]
     cmds:
       - go build -C .ci/release -o ../../.task/bin/ helm.sh/helm/v3/cmd/helm
       - deploy/helm/check.sh .task/bin/helm
+      - go test -tags helm -count=1 ./e2e/helm/render -helm "$PWD/.task/bin/helm"
 
   test:race:
     summary: Run all unit tests and 20 in-process clusters with the race detector (-- -tags long,root adds long tests)

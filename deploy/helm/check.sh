@@ -19,6 +19,8 @@ expect_rejected() {
 }
 secure=insecure=false,security=SASL_SSL,tls.secretName=kafka,peerTLS.secretName=peers,sasl.secretName=users
 node_port=external.enabled=true,external.type=NodePort,external.host=example.com
+routes="$secure,external.enabled=true,external.type=TLSRoute,external.host=k-{id}.example.com"
+routes+=',external.parentRefs[0].name=edge'
 
 has 'nodePort: 32767' "$(render --set "$node_port,external.baseNodePort=32764,resources.limits.cpu=500m")"
 out=$(render --set "$secure" --set 'secrets={extra}',settings.memory=1GiB,rackAwareness.enabled=true)
@@ -70,6 +72,9 @@ has 'minAvailable: 2' "$out"
 has 'subjects: [{kind: ServiceAccount, name: own}]' "$out"
 has 'disk.auto.replace.enabled: "false"' "$out"
 has 'from: [{"podSelector":{}}]' "$(render --set-json 'networkPolicy.clients=[{"podSelector":{}}]')"
+out=$(render --set "$routes" --set-json 'networkPolicy.external=[{"podSelector":{}}]')
+has 'from: [{"podSelector":{}}]' "$(grep -A1 'port: 9096' <<<"$out")"
+has '[4 routes]' "[$(grep -c 'kind: TLSRoute' <<<"$out") routes]" # none for the console unless requested
 has 'storage: 3Gi' "$(render --set storage.size=3Gi)"
 has 'storage: 1Gi' "$(render --set 'storage.size=1Gi,settings.disk\.free\.min\.bytes=1048576')"
 # Sensitive values must appear only in Secrets.
@@ -132,6 +137,11 @@ probes cannot present|settings.listener\.name\.https\.ssl\.client\.auth=required
 issuerRef.name|certManager.enabled=true
 requires external.host|external.enabled=true
 must contain {id}|external.enabled=true,external.host=example.com
+requires external.parentRefs|$secure,external.enabled=true,external.type=TLSRoute,external.host=k-{id}.example.com
+TLS server name|$routes,security=SASL_PLAINTEXT
+cannot restrict a TLSRoute|$routes,external.loadBalancerSourceRanges={192.0.2.0/24}
+requires external.type TLSRoute|$node_port,external.expose={console}
+requires schemaRegistry.enabled|$routes,external.expose={registry}
 metrics require authentication|$secure,serviceMonitor.enabled=true
 requires HTTPS|serviceMonitor.enabled=true,serviceMonitor.basicAuthSecretName=login
 END

@@ -83,11 +83,12 @@ helpers:
     limits: {memory: 256Mi}
   podAnnotations: {}
 
-# Only brokers can reach the peer ports. clients and http are lists of NetworkPolicy peers; empty allows all sources.
+# Only brokers can reach the peer ports. The next three lists hold NetworkPolicy peers; empty allows all sources.
 networkPolicy:
   enabled: true
   clients: []        # internal Kafka listener and schema registry
   http: []           # metrics, admin API and console
+  external: []       # external Kafka listener, such as the Gateway's pods
   extraIngress: []   # additional rules, such as for extraContainers
 
 # TLS for the metrics, status and admin endpoints, required for HTTP user authentication. The Secret
@@ -106,16 +107,20 @@ service:
   type: ClusterIP
   annotations: {}
 
-# One Service per broker and a bootstrap Service. In host and annotations, {id} is the broker ID or "bootstrap".
+# Access from outside Kubernetes. LoadBalancer and NodePort expose one Service per broker and a bootstrap Service.
+# TLSRoute shares one Gateway listener, which passes TLS through. In host and annotations, {id} is the broker ID,
+# "bootstrap" or an item of expose.
 external:
   enabled: false
-  type: LoadBalancer       # or NodePort
+  type: LoadBalancer       # NodePort or TLSRoute
   host: ""                 # advertised host, such as kafka-{id}.example.com
-  port: 9092               # LoadBalancer port
+  port: 9092               # port of the load balancers, or of the Gateway's listener
+  parentRefs: []           # TLSRoute: the Gateway's listeners, such as [{name: edge, namespace: infra}]
+  expose: []               # TLSRoute: also route "console" (with the admin API and metrics) and "registry"
   baseNodePort: 31090      # NodePort of the bootstrap Service; broker N uses baseNodePort + 1 + N
   nodePortRange: 30000-32767  # the API server's --service-node-port-range
   trafficPolicy: Cluster   # Local preserves client addresses for ACLs and quotas
-  annotations: {}
+  annotations: {}          # of the Services or the routes
   loadBalancerSourceRanges: []
 
 # Set broker.rack from a pod label. Kubernetes 1.35 and later copy the node's zone and region labels to its pods.

@@ -36,6 +36,11 @@ helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version }}
 {{- end }}
 {{- end }}
 
+{{- /* The values of {id} in external.host, separated by spaces. */ -}}
+{{- define "troupe.externalIDs" -}}
+{{ concat (list "bootstrap") (until (int .Values.replicas)) (.Values.external.expose | default list) | join " " }}
+{{- end }}
+
 {{- /* Names of the certificate Secrets. An empty name disables TLS. */ -}}
 {{- define "troupe.clientSecret" -}}
 {{ .Values.tls.secretName | default (ternary (print (include "troupe.name" .) "-tls") "" .Values.certManager.enabled) }}

@@ -22,6 +22,10 @@
 {{- $_ := set $chart "listener.name.https.ssl.client.auth" "requested" }}
 {{- end }}
 {{- end }}
+{{- if and .Values.external.enabled (has "registry" (.Values.external.expose | default list)) }}
+{{- $host := include "troupe.externalHost" (list . "registry") }}
+{{- $_ := set $chart "schema.registry.advertised.url" (printf "https://%s:%d" $host (int .Values.external.port)) }}
+{{- end }}
 {{- if .Values.sasl.secretName }}
 {{- $_ := set $chart "sasl.scram.bootstrap.users.file" "/etc/troupe/sasl/users" }}
 {{- end }}

@@ -7,7 +7,7 @@
 {{- if and .Values.external.enabled (regexMatch "^[0-9.]+$" .Values.external.host) }}
 {{- $ips = append $ips .Values.external.host }}
 {{- else if .Values.external.enabled }}
-{{- range concat (list "bootstrap") (until (int .Values.replicas)) }}
+{{- range include "troupe.externalIDs" . | splitList " " }}
 {{- $dns = append $dns (include "troupe.externalHost" (list $ .)) }}
 {{- end }}
 {{- end }}

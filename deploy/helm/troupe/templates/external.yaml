@@ -1,5 +1,6 @@
 {{- if .Values.external.enabled }}
 {{- $e := .Values.external }}
+{{- $isRouted := eq $e.type "TLSRoute" }}
 {{- range $id := concat (list "bootstrap") (until (int .Values.replicas)) }}
 {{- $annotations := deepCopy $e.annotations }}
 {{- if contains "{id}" $e.host }}
@@ -11,10 +12,16 @@ kind: Service
 metadata:
   name: {{ include "troupe.name" $ }}-external{{ if kindIs "int" $id }}-{{ $id }}{{ end }}
   labels: {{- include "troupe.labels" $ | nindent 4 }}
+  {{- if not $isRouted }}
   annotations: {{ toJson $annotations | replace "{id}" (toString $id) }}
+  {{- end }}
 spec:
+  {{- if $isRouted }}
+  type: ClusterIP
+  {{- else }}
   type: {{ $e.type }}
   externalTrafficPolicy: {{ $e.trafficPolicy }}
+  {{- end }}
   {{- with $e.loadBalancerSourceRanges }}
   loadBalancerSourceRanges: {{ toJson . }}
   {{- end }}

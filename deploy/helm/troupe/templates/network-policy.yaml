@@ -28,6 +28,9 @@ spec:
       {{- end }}
     {{- if .Values.external.enabled }}
     - ports: [{port: 9096}]
+      {{- with .Values.networkPolicy.external }}
+      from: {{ toJson . }}
+      {{- end }}
     {{- end }}
     {{- with .Values.networkPolicy.extraIngress }}{{ toYaml . | nindent 4 }}{{ end }}
 {{- end }}

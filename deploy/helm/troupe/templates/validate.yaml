@@ -80,7 +80,26 @@
   $base $last $v.external.nodePortRange) }}
 {{- end }}
 {{- if and (ne $v.external.type "NodePort") (not (contains "{id}" $v.external.host)) }}
-{{- fail "external.host must contain {id}, because each broker has its own load balancer" }}
+{{- fail "external.host must contain {id}, because each broker has its own load balancer or route" }}
+{{- end }}
+
+{{- $exposed := $v.external.expose | default list }}
+{{- if eq $v.external.type "TLSRoute" }}
+{{- if not $v.external.parentRefs }}{{ fail "external.type TLSRoute requires external.parentRefs" }}{{ end }}
+{{- if not (hasSuffix "SSL" $v.security) }}
+{{- fail "a TLSRoute selects the broker by its TLS server name: set security to SASL_SSL or SSL" }}
+{{- end }}
+{{- if $v.external.loadBalancerSourceRanges }}
+{{- fail "external.loadBalancerSourceRanges cannot restrict a TLSRoute: remove it, and restrict the Gateway instead" }}
+{{- end }}
+{{- else if $exposed }}
+{{- fail "external.expose requires external.type TLSRoute" }}
+{{- end }}
+{{- if and $exposed (not (include "troupe.httpSecret" .)) }}
+{{- fail "external.expose requires HTTPS: set tls.secretName or httpTLS.secretName" }}
+{{- end }}
+{{- if and (has "registry" $exposed) (not $v.schemaRegistry.enabled) }}
+{{- fail "external.expose contains registry, which requires schemaRegistry.enabled" }}
 {{- end }}
 {{- end }}
 
