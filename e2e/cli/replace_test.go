@@ -45,6 +45,20 @@ func TestReplacementPlanOnLaggingNodeListsNewTopic(t *testing.T) {
 	}
 }
 
+func TestMovesWaitForNewMetadataLeader(t *testing.T) {
+	c := inprocess.Start(t, troupetest.Nodes(3))
+	leader := awaitMetaLeader(t, c, 1)
+	follower := leader%3 + 1
+	awaitMetaLeader(t, c, follower)
+
+	c.Kill(leader)
+	status, err := hooks.Node(c.Broker(follower)).Cluster(polltest.Context(t))
+
+	if err != nil || int(status.MetaLeader) == leader {
+		t.Errorf("got leader %d and error %v, want a leader other than %d", status.MetaLeader, err, leader)
+	}
+}
+
 // awaitMetaLeader returns the metadata leader according to the given node.
 func awaitMetaLeader(t *testing.T, c *troupetest.Cluster, via int) (leader int) {
 	t.Helper()

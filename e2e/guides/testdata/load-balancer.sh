@@ -160,7 +160,7 @@ run_commands() {
     check troupe produce cli $id
     check troupe topic list
     check troupe group describe cli
-    check troupe cluster connections
+    check troupe cluster moves
     check troupe topic export payments
     # A user reloads a page whose node has stopped in the middle of it.
     check https -f --retry 1 --retry-all-errors -u "admin:$password" $console/console/topics/payments

@@ -19,7 +19,8 @@ type ClusterStatus struct {
 	Lost []replicamgr.Loss // out-of-service replicas on the queried node
 }
 
-// Cluster returns the cluster status from the supervisor on the metadata leader.
+// Cluster returns the cluster status from the supervisor on the metadata leader. While that leader
+// changes, it retries until ctx is done.
 func (ctl *Controller) Cluster(ctx context.Context) (ClusterStatus, error) {
 	status := ClusterStatus{
 		ClusterID:  ctl.nodeCtx.Image().ClusterID,
@@ -27,24 +28,25 @@ func (ctl *Controller) Cluster(ctx context.Context) (ClusterStatus, error) {
 		Lost:       ctl.ReplicaMgr.Lost(),
 	}
 
-	err := ctl.awaitMetaLeader(ctx)
-	if err != nil {
-		return status, fmt.Errorf("the metadata has no leader: a majority of the metadata voters must be up: %w", err)
-	}
+	for {
+		err := ctl.awaitMetaLeader(ctx)
+		if err != nil {
+			return status, fmt.Errorf("the metadata has no leader: a majority of the metadata voters must be up: %w", err)
+		}
 
-	leader := ctl.nodeCtx.MetaLeader()
-	if leader == ctl.nodeCtx.ID {
-		status.Status, err = ctl.Placer.handlePlan(leader, rpc.Empty{})
-	} else {
-		status.Status, err = planRPC.Call(ctx, ctl.nodeCtx.Transport, leader, rpc.Empty{})
+		status.MetaLeader = ctl.nodeCtx.MetaLeader()
+		if status.MetaLeader == ctl.nodeCtx.ID {
+			status.Status, err = ctl.Placer.handlePlan(status.MetaLeader, rpc.Empty{})
+		} else {
+			status.Status, err = planRPC.Call(ctx, ctl.nodeCtx.Transport, status.MetaLeader, rpc.Empty{})
+		}
+		if err == nil || ctl.nodeCtx.Wait(metaLeaderPollInterval, ctx.Done()) == 0 {
+			return status, err
+		}
 	}
-	if err == nil {
-		status.MetaLeader = leader
-	}
-	return status, err
 }
 
-// metaLeaderPollInterval is the interval at which awaitMetaLeader checks the local replica.
+// metaLeaderPollInterval is the interval between attempts to find the metadata leader.
 const metaLeaderPollInterval = 20 * time.Millisecond
 
 // awaitMetaLeader blocks until the local metadata replica knows a leader, or ctx is done. It polls,
