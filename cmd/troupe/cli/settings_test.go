@@ -81,12 +81,14 @@ func TestVariablesCannotContradictNamedProfile(t *testing.T) {
 	}
 }
 
-func TestProfileFlagRejectsEmptyName(t *testing.T) {
+func TestClusterFlagsRejectEmptyValue(t *testing.T) {
 	c := &cobra.Command{}
 	new(Tool).AddConnectionFlags(c)
 
-	if c.ParseFlags([]string{"--profile", ""}) == nil {
-		t.Error("an empty name was accepted")
+	for _, flag := range []string{"--profile", "--brokers", "--bootstrap-server"} {
+		if c.ParseFlags([]string{flag, ""}) == nil {
+			t.Errorf("an empty %s was accepted", flag)
+		}
 	}
 	if err := c.ParseFlags([]string{"--profile", "east"}); err != nil || ToolFromFlags(c).profile != "east" {
 		t.Errorf("got profile %q and error %v, want east", ToolFromFlags(c).profile, err)

@@ -39,28 +39,28 @@ func NewTool(version, brokers string, set []string) *Tool {
 // AddConnectionFlags adds the flags that select a cluster to c and its subcommands.
 func (t *Tool) AddConnectionFlags(c *cobra.Command) {
 	f := c.PersistentFlags()
-	f.StringVarP(&t.brokers, "brokers", "b", "",
+	f.VarP((*clusterFlag)(&t.brokers), "brokers", "b",
 		"comma-separated bootstrap servers, as host:port (env TROUPE_BROKERS; default "+defaultBrokers+")")
-	f.StringVar(&t.brokers, "bootstrap-server", "", "alias for --brokers")
-	f.Var((*profileFlag)(&t.profile), "profile",
+	f.Var((*clusterFlag)(&t.brokers), "bootstrap-server", "alias for --brokers")
+	f.Var((*clusterFlag)(&t.profile), "profile",
 		"connection profile to use (env TROUPE_PROFILE; see troupe profile --help)")
 	f.StringArrayVarP(&t.set, "config-opt", "X", nil,
 		"connection setting as name=value, using librdkafka names such as sasl.username (see "+
 			"troupe profile --help)")
 }
 
-// profileFlag rejects an empty name, because an unset shell variable would otherwise select another
-// cluster.
-type profileFlag string
+// clusterFlag selects a cluster. It rejects an empty value, because an unset shell variable would
+// otherwise select another cluster.
+type clusterFlag string
 
-func (p *profileFlag) String() string { return string(*p) }
-func (p *profileFlag) Type() string   { return "string" }
+func (f *clusterFlag) String() string { return string(*f) }
+func (f *clusterFlag) Type() string   { return "string" }
 
-func (p *profileFlag) Set(name string) error {
-	if name == "" {
-		return errors.New("name a profile, or omit the flag")
+func (f *clusterFlag) Set(value string) error {
+	if value == "" {
+		return errors.New("specify a value, or omit the flag")
 	}
-	*p = profileFlag(name)
+	*f = clusterFlag(value)
 	return nil
 }
 
