@@ -17,16 +17,15 @@ func scanDeliveryTimes(now int64, delivery *sharedelivery.Partition, b batch.Bat
 	}
 
 	var times []sharedelivery.DeliveryTime
-	err := b.Headers(batch.DeliveryTimeHeader, func(offset int64, value []byte) bool {
-		at := batch.ParseDeliveryTime(value)
-		if at == 0 || offset < from {
+	err := b.EachDeliveryTime(func(offset int64, at batch.DeliveryTime) bool {
+		if offset < from {
 			return true
 		}
 		if len(times) == maxDeliveryTimesPerScan {
 			upto = offset
 			return false
 		}
-		times = append(times, sharedelivery.DeliveryTime{Offset: offset, At: at})
+		times = append(times, sharedelivery.DeliveryTime{Offset: offset, At: int64(at)})
 		return true
 	})
 	if err != nil { // unreadable records are delivered without delay

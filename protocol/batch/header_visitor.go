@@ -2,6 +2,9 @@ package batch
 
 import "encoding/binary"
 
+// maxHeaderValueBytes is the maximum size of a header value that a scan reports.
+const maxHeaderValueBytes = 1 << 10
+
 // HeaderVisitor receives the record headers with one name while Verify scans a batch.
 type HeaderVisitor struct {
 	Name string // at most 1 KiB
@@ -15,7 +18,7 @@ type HeaderVisitor struct {
 func (s *recordScanner) visitHeader(nameBytes int64) {
 	if nameBytes == int64(len(DeliveryTimeHeader)) {
 		if value := s.peekHeader(DeliveryTimeHeader); value != nil {
-			s.deliveryTime = max(s.deliveryTime, ParseDeliveryTime(value))
+			s.deliveryTime.AddHeader(value)
 		}
 	}
 

@@ -10,11 +10,11 @@ func TestDecompressLowersDeclaredZstdWindow(t *testing.T) {
 	}
 }
 
-func TestHeadersRejectsUnorderedOffsets(t *testing.T) {
+func TestEachDeliveryTimeRejectsUnorderedOffsets(t *testing.T) {
 	for _, delta := range []byte{0, 1, 2} {
 		b := Build(make([]Record, 2))
 		b.Payload()[minRecordBytes+3] = 2 * delta // zigzag encoding in the second record
-		if err := b.Headers("h", nil); (err == nil) != (delta == 1) {
+		if err := b.EachDeliveryTime(nil); (err == nil) != (delta == 1) {
 			t.Errorf("offset deltas 0 and %d: %v", delta, err)
 		}
 	}

@@ -36,7 +36,7 @@ type recordScanner struct {
 	wantKeys          bool   // return keys instead of skipping them
 
 	headers      *HeaderVisitor // may be nil
-	deliveryTime int64          // latest DeliveryTimeHeader since the caller reset it, or 0
+	deliveryTime DeliveryTime   // the caller resets it before each record
 }
 
 var scannerPool = sync.Pool{New: func() any { return &recordScanner{scratch: make([]byte, scanBytes)} }}

@@ -93,7 +93,7 @@ func (b Batch) toProtocolError(err error, at int32) *protocol.Error {
 }
 
 // addRecord checks record i against d and updates the result.
-func (v *VerifyResult) addRecord(i int32, o RecordInfo, base, deliveryTime int64, d *VerifyOptions) {
+func (v *VerifyResult) addRecord(i int32, o RecordInfo, base int64, deliveryTime DeliveryTime, d *VerifyOptions) {
 	at := saturatingAdd(base, o.Timestamp)
 	fault := d.checkRecord(o, at, deliveryTime)
 	if fault != 0 && len(v.Invalid) < maxInvalidRecords {
@@ -114,7 +114,7 @@ func saturatingAdd(base, delta int64) int64 {
 	return at
 }
 
-func (v *VerifyOptions) checkRecord(o RecordInfo, at, deliveryTime int64) RejectReason {
+func (v *VerifyOptions) checkRecord(o RecordInfo, at int64, deliveryTime DeliveryTime) RejectReason {
 	switch {
 	case v.RequireKey && o.Key == nil:
 		return MissingKey
