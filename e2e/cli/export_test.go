@@ -273,10 +273,21 @@ func TestImportRefusesBeforeWriting(t *testing.T) {
 	export := s.mustRun("", "topic export t")
 	lines := strings.SplitAfter(export, "\n")
 
+	// The job is delayed for two days, but its source retains records for one.
+	const dayMS = 86_400_000
+	nowMS := time.Now().UnixMilli()
+	delayed := fmt.Sprintf(`{"troupe_export":{"version":1,"partitions":2,"settings":`+
+		`{"cleanup.policy":"delete","retention.ms":"%d"}}}
+{"partition":0,"timestamp":%q,"value":"job","headers":[{"key":"troupe.delivery.time.ms","value":"%d"}]}
+{"troupe_export_end":{"records":1}}
+`, dayMS, time.UnixMilli(nowMS).Format(time.RFC3339Nano), nowMS+2*dayMS)
+
 	for i, c := range []struct{ flags, in, err string }{
 		{"-p 1", export, "the topic has 1 partition, but the export has 2"},
 		{"--set retention.ms=1d", export, "--set retention.ms=-1"},
 		{"--set retention.ms=1d", strings.Replace(export, `"retention.ms":"-1"`, `"retention.ms":"1"`, 1), "immediately"},
+		{"--set retention.ms=36500d", export, "earlier than the source"},
+		{"--set retention.ms=1d", delayed, "--set retention.ms=172800000"},
 		{"--set retention.ms=-1 --set retention.bytes=1000", export, "can exceed the topic's size limit"},
 		{"--set cleanup.policy=compact", export, "rejects the records without a key"},
 		{"--set cleanup.policy=compact", strings.Replace(export, `"key":null`, `"key":"k"`, 1), "would compact"},
@@ -305,6 +316,7 @@ func TestImportRefusesBeforeWriting(t *testing.T) {
 		expect{line: "topic export t '" + existing + "'", err: "exists", code: 1},
 		expect{line: "topic import t", in: export, err: "the topic already has records", code: 1},
 		expect{line: "topic import t --append", in: export, err: "1 record written to t, partition 1, offset 1"},
+		expect{line: "topic import jobs", in: delayed, err: "using retention.ms=172800000"},
 		expect{line: "topic create one -p 1 --set retention.ms=-1", out: "created"},
 		expect{line: "topic import one --repartition", in: export, err: "1 record written to one, partition 0"},
 	)

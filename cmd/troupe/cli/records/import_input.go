@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
+	"github.com/troupe-mq/troupe/protocol/batch"
 )
 
 // replayableInput is an input that can be read twice.
@@ -119,6 +120,7 @@ type exportSummary struct {
 	trailer        exportTrailer
 	oldest, newest time.Time // zero if no record has a timestamp
 	maxBatchBytes  int64     // upper bound for a batch with only the largest record
+	maxDelayMS     int64     // retention.ms that the delayed records require
 	hasNullKeys    bool
 	// partitionBytes has an upper bound for the stored size of each partition, because the import
 	// cannot reproduce the source's batches and compression.
@@ -156,9 +158,15 @@ func summarizeExport(ctx context.Context, s *cli.Session, in io.Reader) (*export
 
 func (e *exportSummary) addRecord(r *kgo.Record) {
 	size := batchOverheadBytes + len(r.Key) + len(r.Value)
+	var due batch.DeliveryTime
 	for _, h := range r.Headers {
 		size += headerOverheadBytes + len(h.Key) + len(h.Value)
+		if h.Key == batch.DeliveryTimeHeader {
+			due.AddHeader(h.Value)
+		}
 	}
+
+	e.maxDelayMS = max(e.maxDelayMS, due.RequiredRetention(r.Timestamp.UnixMilli(), time.Now().UnixMilli()))
 	e.maxBatchBytes = max(e.maxBatchBytes, int64(size))
 	e.partitionBytes[r.Partition] += int64(size)
 	e.hasNullKeys = e.hasNullKeys || r.Key == nil

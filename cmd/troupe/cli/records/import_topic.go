@@ -147,11 +147,11 @@ func (o *importOptions) findConflicts(
 	if e.maxBatchBytes > settingLimit(settings, "max.message.bytes") {
 		add("max.message.bytes", e.maxBatchBytes, "the topic would reject the largest record")
 	}
-	if e.oldest.IsZero() {
-		return all
-	}
 
-	ageMS, leadMS := now.Sub(e.oldest).Milliseconds(), e.newest.Sub(now).Milliseconds()
+	var ageMS, leadMS int64
+	if !e.oldest.IsZero() {
+		ageMS, leadMS = now.Sub(e.oldest).Milliseconds(), e.newest.Sub(now).Milliseconds()
+	}
 	if ageMS > settingLimit(settings, "message.timestamp.before.max.ms") {
 		add("message.timestamp.before.max.ms", int64(math.MaxInt64), "the topic would reject the oldest timestamp")
 	}
@@ -159,16 +159,37 @@ func (o *importOptions) findConflicts(
 		add("message.timestamp.after.max.ms", leadMS, "the topic would reject the newest timestamp")
 	}
 
-	if ageMS > retentionLimit(settings, "retention.ms") {
-		required := retentionLimit(e.header.Settings, "retention.ms")
-		if required == math.MaxInt64 {
-			required = -1 // unlimited
-		} else if ageMS > required { // The retention period starts again with the import.
-			required = ageMS + max(required, minImportRetentionMS)
-		}
-		add("retention.ms", required, "the topic would delete the oldest records immediately")
+	if reason := e.retentionConflict(retentionLimit(settings, "retention.ms"), ageMS); reason != "" {
+		add("retention.ms", e.requiredRetention(ageMS), reason)
 	}
 	return all
+}
+
+// retentionConflict returns why a topic with retentionMS cannot preserve the records, or "". ageMS
+// is the age of the oldest record. An unknown retention of the source counts as unlimited.
+func (e *exportSummary) retentionConflict(retentionMS, ageMS int64) string {
+	switch {
+	case retentionMS < ageMS:
+		return "the topic would delete the oldest records immediately"
+	case retentionMS < e.maxDelayMS:
+		return "the topic would reject a record that is delayed beyond its retention"
+	case retentionMS < retentionLimit(e.header.Settings, "retention.ms") && e.trailer.Records > 0:
+		return "the topic could delete records earlier than the source"
+	}
+	return ""
+}
+
+// requiredRetention returns a retention.ms without a retentionConflict.
+func (e *exportSummary) requiredRetention(ageMS int64) int64 {
+	required := retentionLimit(e.header.Settings, "retention.ms")
+	if required == math.MaxInt64 {
+		return -1 // unlimited
+	}
+
+	if ageMS > required { // The retention period starts again with the import.
+		required = ageMS + max(required, minImportRetentionMS)
+	}
+	return max(required, e.maxDelayMS)
 }
 
 // maxPartitionBytes returns an upper bound for the size that the import adds to one partition.
