@@ -24,5 +24,9 @@ func TestCommandsWhileOnePartitionIsOffline(t *testing.T) {
 		expect{line: "consume t -p 0 --offset @1h:2200-01-01 --read-committed", out: "hello"},
 		// The lag of the available partition is not reported as the total.
 		expect{line: "group list --format json", out: `"lag": null`, err: "the lag of some groups is unknown"},
+		// A plan reports the missing partition, or fails.
+		expect{line: "topic delete t --dry-run", out: "partitions: 2, offsets: -"},
+		expect{line: "topic trim t --to end --dry-run", code: 1},
+		expect{line: "group reset g --to end --dry-run", code: 1},
 	)
 }

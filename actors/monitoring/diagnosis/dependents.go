@@ -31,8 +31,9 @@ func (d Dependents) AddUnread(group string, offsets int64) {
 const maxClientsNamed = 10
 
 // Lines lists the active writers, the active readers and all groups with an offset or assignment,
-// and omits empty lists. The caller must escape the result, which contains the clients' names.
-func (d Dependents) Lines() (lines []string) {
+// and omits empty lists. A list continues in another line before a name that would exceed maxBytes.
+// The caller must escape the result, which contains the clients' names.
+func (d Dependents) Lines(maxBytes int) (lines []string) {
 	var writers, readers, groups []string
 	for _, e := range d.Clients {
 		name := e.Principal
@@ -62,12 +63,23 @@ func (d Dependents) Lines() (lines []string) {
 		if omitted := len(names) - limit; omitted > 0 {
 			names = append(names[:limit], fmt.Sprintf("and %d more", omitted))
 		}
-		if len(names) > 0 {
-			lines = append(lines, title+": "+strings.Join(names, ", "))
-		}
+		lines = append(lines, wrapList(title, names, maxBytes)...)
 	}
 	add("active writers", writers, maxClientsNamed)
 	add("active readers", readers, maxClientsNamed)
 	add("groups and their lag", groups, len(groups))
+	return lines
+}
+
+// wrapList joins names into lines that start with title. Only a single name can exceed maxBytes.
+func wrapList(title string, names []string, maxBytes int) (lines []string) {
+	start, size := 0, len(title)
+	for i, name := range names {
+		size += len(", ") + len(name)
+		if i == len(names)-1 || size+len(", ")+len(names[i+1]) > maxBytes {
+			lines = append(lines, title+": "+strings.Join(names[start:i+1], ", "))
+			start, size = i+1, len(title)
+		}
+	}
 	return lines
 }

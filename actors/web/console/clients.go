@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"math"
 	"net/http"
 	"slices"
 	"time"
@@ -130,7 +131,7 @@ func (c *Console) describeDependents(ctx context.Context, client *userClient, to
 	for _, g := range view.Groups {
 		dependents.AddUnread(g.Name, g.Lag)
 	}
-	return dependents.Lines()
+	return dependents.Lines(math.MaxInt)
 }
 
 // loadForecast sets the node's disk forecast. Other nodes that do not respond cause no error.

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 
 	"github.com/spf13/cobra"
@@ -285,31 +286,43 @@ func rejectTieredTopics(topics kadm.ResourceConfigs) error {
 	return nil
 }
 
+// maxPlanLineBytes wraps the lists of a deletion plan, because a table truncates long cells.
+const maxPlanLineBytes = 200
+
 func planDeletion(ctx context.Context, s *cli.Session, names []string, a *cli.Approval) error {
 	details, err := s.DescribeTopics(ctx, names...)
 	if err != nil {
 		return err
 	}
-	ends, _ := s.Admin.ListEndOffsets(ctx, names...) // Best effort: the offsets are only displayed.
-	starts, _ := s.Admin.ListStartOffsets(ctx, names...)
-	dependents := loadDependents(ctx, s, names, adminclient.Bounds{Starts: starts, Ends: ends})
+	bounds, _ := s.Admin.ListAvailableBounds(ctx, names...) // The plan shows missing offsets as unknown.
+	dependents := loadDependents(ctx, s, names, bounds)
+
+	maxLineBytes := maxPlanLineBytes
+	if s.JSON {
+		maxLineBytes = math.MaxInt
+	}
 
 	var all []cli.Result
 	for _, d := range details.Sorted() {
-		offsets := int64(0)
-		for p := range d.Partitions {
-			start := cli.LookupOffset(starts, d.Topic, p)
-			end := cli.LookupOffset(ends, d.Topic, p)
-			if start != nil && end != nil {
-				offsets += *end - *start
-			}
-		}
-
-		summary := fmt.Sprintf("would be deleted, partitions: %d, offsets: %d", len(d.Partitions), offsets)
+		summary := fmt.Sprintf("would be deleted, partitions: %d, offsets: %s",
+			len(d.Partitions), cli.FormatCell(countOffsets(d, bounds)))
 		all = append(all, cli.NewResult(d.Topic, summary, d.Err, ""))
-		for _, line := range dependents[d.Topic].Lines() {
+		for _, line := range dependents[d.Topic].Lines(maxLineBytes) {
 			all = append(all, cli.NewResult(d.Topic, line, nil, ""))
 		}
 	}
 	return errors.Join(s.PrintResults(all), a.FinishPlan())
+}
+
+// countOffsets returns the number of offsets in a topic, or nil if a partition is unavailable.
+func countOffsets(d kadm.TopicDetail, bounds adminclient.Bounds) *int64 {
+	var total int64
+	for p := range d.Partitions {
+		start, end := bounds.Lookup(d.Topic, p)
+		if start < 0 || end < 0 {
+			return nil
+		}
+		total += max(end-start, 0)
+	}
+	return &total
 }
