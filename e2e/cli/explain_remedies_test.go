@@ -41,6 +41,7 @@ func TestExplainLagRemedies(t *testing.T) {
 	cases := map[string]func(operator){
 		"stopped": followStopped, "resumed": followResumed, "processed": followProcessed, "beyond": followBeyondEnd,
 		"moved": followMoved, "poisoned": followPoisoned, "blocked": followBlocked, "slow": followSlow,
+		"uncommitted": followUncommitted, "emptied": followEmptied,
 	}
 	for name, follow := range cases {
 		t.Run(name, func(t *testing.T) {
@@ -78,6 +79,7 @@ func followStopped(o operator) {
 	o.follow(findings, "topic describe")
 	o.follow(findings, "group reset")
 	o.checkNextOffset(6)
+	o.checkText(o.explain(diagnosis.RecordsDeleted, diagnosis.NoConsumers), "has lost 4 offsets", true)
 
 	o.follow(findings, "group delete")
 	o.checkCommands(expect{line: "explain lag stopped", err: "not found", code: 1})
@@ -102,6 +104,32 @@ func followProcessed(o operator) {
 	o.trim(3)
 	o.follow(o.explain(diagnosis.NoConsumers), "group reset")
 	o.checkNextOffset(3)
+}
+
+// The lag of a stopped group omits a partition without a commit, which a consumer would skip.
+func followUncommitted(o operator) {
+	o.checkCommands(
+		expect{line: "topic add-partitions uncommitted --to 3"},
+		expect{line: "produce uncommitted --partition 1 record"},
+		expect{line: "explain lag uncommitted --watch 0s", out: "this omits uncommitted-1, without a commit"},
+	)
+	o.checkText(o.explain(diagnosis.NoConsumers), "for the records in uncommitted-1]", true)
+
+	o.commit(10)
+	o.follow(o.explain(diagnosis.NoConsumers), "group reset")
+	o.checkNextOffset(0)
+}
+
+// A few deleted offsets at the log end may have been records or transaction markers.
+func followEmptied(o operator) {
+	o.checkCommands(expect{line: "group describe emptied --format json", out: `"lost": 0`})
+
+	// The coordinator counts the records only if it has sampled them before their deletion.
+	o.trim(10)
+	o.explain(diagnosis.RecordsDeleted)
+	if got := o.run("", "group", "describe", o.name, "--format", "json").out; strings.Contains(got, `"lost": 0`) {
+		o.t.Errorf("got %s, want a loss that is counted or unknown", got)
+	}
 }
 
 func followBeyondEnd(o operator) {

@@ -253,6 +253,9 @@ func (f lagFixture) checkExplain(ctx context.Context) error {
 
 func (f lagFixture) checkConsole(ctx context.Context) (all error) {
 	timeLag := "up to date"
+	if f.name == "beyond-end" {
+		timeLag = "beyond the log end"
+	}
 	if f.offsets > 0 {
 		timeLag = `[\d.]+ (ms|s|min \d+ s)`
 	}

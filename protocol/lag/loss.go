@@ -15,7 +15,13 @@ type Loss struct {
 	// ResumedAt is the first commit after the latest loss, or 0. Consumers that reset their position
 	// to the log end have skipped the offsets from CountedTo up to it.
 	ResumedAt int64 `json:"ResumedAt,omitzero"`
+	// Uncertain reports that the group has passed deleted offsets of which it may have missed some.
+	// Offsets is then a lower bound.
+	Uncertain bool `json:"Uncertain,omitzero"`
 }
+
+// Exists reports whether the group has lost offsets, or may have.
+func (l Loss) Exists() bool { return l.Offsets > 0 || l.Uncertain }
 
 // AfterCommit returns l for a consumer's commit that replaces the offset previous.
 func (l Loss) AfterCommit(previous, offset int64) Loss {
@@ -33,20 +39,34 @@ func (l Loss) AfterReset() Loss {
 	return l
 }
 
-// MaxMarkers is the largest gap between offsets that is attributed to transaction markers if its
+// MaxMarkers is the largest gap between offsets that may consist of transaction markers if its
 // contents are unknown. Many clients never commit past trailing markers.
 const MaxMarkers = 16
 
-// Deleted returns the number of deleted offsets after the group's position that Loss does not
+// CurrentLoss returns Loss with the deleted offsets after the group's position that it does not
 // include yet.
-func (p Partition) Deleted() int64 {
-	gap := p.Start - max(p.Committed+p.Completed, p.Loss.CountedTo)
-	mayBeOnlyMarkers := gap <= MaxMarkers && p.OffsetLag() <= 0
-	if !p.hasLossPosition() || gap <= 0 || mayBeOnlyMarkers || p.isOnlyCommittedDeleted() {
-		return 0
+func (p Partition) CurrentLoss(now time.Time) Loss {
+	l := p.Loss
+	gap := p.Start - max(p.Committed+p.Completed, l.CountedTo)
+	if !p.hasLossPosition() || gap <= 0 || p.isOnlyCommittedDeleted() {
+		return l
 	}
-	return gap
+
+	l.CountedTo = p.Start
+	if mayBeOnlyMarkers := gap <= MaxMarkers && p.OffsetLag() <= 0; mayBeOnlyMarkers {
+		l.Uncertain = true
+		return l
+	}
+	l.Offsets += gap
+	l.Committed, l.Time, l.ResumedAt = p.Committed, now.UnixMilli(), 0
+	return l
 }
+
+// Deleted returns the number of lost offsets that Loss does not include yet.
+func (p Partition) Deleted() int64 { return p.CurrentLoss(time.Time{}).Offsets - p.Loss.Offsets }
+
+// IsLossUncertain reports whether the group may have lost offsets that Lost does not count.
+func (p Partition) IsLossUncertain() bool { return p.CurrentLoss(time.Time{}).Uncertain }
 
 // hasLossPosition reports whether p determines the offset from which deleted offsets count. Without
 // a commit, only a LossTracker knows the position before the first loss.
@@ -56,8 +76,15 @@ func (p Partition) hasLossPosition() bool { return p.Committed >= 0 || p.Loss.Of
 // is no evidence of a loss, because some clients commit the last offset that they have processed.
 func (p Partition) isOnlyCommittedDeleted() bool { return p.Start == p.Committed+1 }
 
-// Lost returns the number of offsets that were deleted before the group committed them.
-func (p Partition) Lost() int64 { return p.Loss.Offsets + p.Deleted() }
+// Lost returns the number of offsets that were deleted before the group committed them. It
+// returns Unknown instead of 0 if the group may have lost any.
+func (p Partition) Lost() int64 {
+	lost := p.Loss.Offsets + p.Deleted()
+	if lost == 0 && (p.Start < 0 || p.IsLossUncertain()) {
+		return Unknown
+	}
+	return lost
+}
 
 // LossSample is the input of a LossTracker.
 type LossSample struct {
@@ -79,8 +106,9 @@ const lossConfirmation = 8 * time.Second
 // ready to use.
 //
 // Like the lag, it counts from the committed offset or, without one, from the log start in its first
-// sample. It cannot see the loss of a consumer that resets its position and commits between two
-// samples. A fetch names no group, so the nodes count those failures by topic.
+// sample. A commit does not reveal whether the consumer processed the offsets that it passes, and a
+// fetch names no group. If a position at risk moves past deleted offsets, the Loss is therefore
+// Uncertain. Other positions are exempt, because applications trim a log up to their commit.
 type LossTracker struct {
 	Loss Loss
 
@@ -90,6 +118,7 @@ type LossTracker struct {
 	deletedAt   int64 // Unix milliseconds since which pendingFrom is below the log start, or 0
 	sampled     bool
 	wasRetained bool // pendingFrom was seen within the log
+	wasAtRisk   bool // pendingFrom was deleted or close to its retention limit in the previous sample
 }
 
 // Update processes a sample and returns the number of newly lost offsets. The caller must store
@@ -98,16 +127,24 @@ func (t *LossTracker) Update(s LossSample) (lost int64) {
 	if s.Loss.CountedTo >= t.Loss.CountedTo {
 		t.Loss = s.Loss
 	}
-	s.Loss = t.Loss
 
 	if !t.sampled || s.Committed != t.committed {
+		passedTo := min(s.Committed, s.Start)
+		if t.wasAtRisk && passedTo > max(t.pendingFrom, t.neededFrom, t.Loss.CountedTo, s.InitialStart) {
+			t.Loss.Uncertain, t.Loss.CountedTo = true, passedTo
+		}
+
 		*t = LossTracker{Loss: t.Loss, committed: s.Committed, pendingFrom: s.Committed, sampled: true}
 		if s.Committed < 0 {
 			t.neededFrom = s.End
 		}
 	}
 
+	s.Loss = t.Loss
 	t.passProcessed(s)
+
+	usedSoon, _ := s.RetentionUsed(s.Time.Add(lossConfirmation))
+	t.wasAtRisk = t.pendingFrom < s.Start || usedSoon >= RetentionWarning
 	if t.pendingFrom >= s.Start {
 		t.passHarmless(s)
 		return 0
@@ -123,12 +160,16 @@ func (t *LossTracker) Update(s LossSample) (lost int64) {
 	return t.count(s)
 }
 
-// passProcessed advances pendingFrom past the offsets whose deletion is no evidence of a loss.
+// passProcessed advances pendingFrom past the offsets whose deletion does not prove a loss.
 func (t *LossTracker) passProcessed(s LossSample) {
 	t.pendingFrom = max(t.pendingFrom, s.InitialStart, s.Committed+s.Completed)
 
 	mayBeProcessed := !s.Share && s.Committed >= 0 && s.isOnlyCommittedDeleted()
-	if mayBeProcessed || (!t.wasRetained && s.Deleted() == 0) {
+	hasUnknownContents := !t.wasRetained && s.Deleted() == 0
+	if hasUnknownContents && t.pendingFrom < s.Start {
+		t.Loss = s.CurrentLoss(s.Time)
+	}
+	if mayBeProcessed || hasUnknownContents {
 		t.pendingFrom = max(t.pendingFrom, s.Start)
 	}
 }

@@ -176,10 +176,14 @@ func (g *Group) lossOf(topic string, partition int32) offsets.PartitionOffset {
 	return offsets.PartitionOffset{}
 }
 
-// TotalLost returns the number of offsets that were deleted before the group committed them.
+// TotalLost returns the number of offsets that were deleted before the group committed them. It
+// returns lag.Unknown instead of 0 if the number is unknown for any partition.
 func TotalLost(partitions []PartitionLag) (total int64) {
 	for _, p := range partitions {
-		total += p.Lag.Lost()
+		total += max(p.Lag.Lost(), 0)
+	}
+	if total == 0 && slices.ContainsFunc(partitions, func(p PartitionLag) bool { return p.Lag.Lost() == lag.Unknown }) {
+		return lag.Unknown
 	}
 	return total
 }

@@ -1,7 +1,12 @@
 package evidence
 
 import (
+	"context"
+	"fmt"
+	"slices"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/troupe-mq/troupe/actors/client/adminclient"
 	"github.com/troupe-mq/troupe/actors/monitoring/diagnosis"
@@ -18,6 +23,32 @@ func GroupPartitions(g *adminclient.Group) (all []diagnosis.PartitionOffsets) {
 		})
 	}
 	return all
+}
+
+// LoadUncommitted returns the value of diagnosis.Group.Uncommitted. It includes the partitions whose
+// offsets cannot be listed, because they may hold records.
+func LoadUncommitted(
+	ctx context.Context, client *kgo.Client, g *adminclient.Group,
+) (all []diagnosis.PartitionOffsets, err error) {
+	if len(g.Members) > 0 || g.Type == adminclient.ShareGroup || len(g.Committed) == 0 {
+		return nil, nil
+	}
+
+	metadata, err := metadataRequest(adminclient.Topics(g)).RequestWith(ctx, client)
+	if err != nil {
+		return nil, fmt.Errorf("list partitions: %w", err)
+	}
+	for _, t := range metadata.Topics {
+		for _, p := range t.Partitions {
+			if _, listed := g.Committed.Lookup(*t.Topic, p.Partition); !listed {
+				name := diagnosis.TopicPartition{Topic: *t.Topic, Partition: p.Partition}
+				all = append(all, diagnosis.PartitionOffsets{TopicPartition: name})
+			}
+		}
+	}
+
+	err = LoadPermittedOffsets(ctx, client, all, func(string) bool { return false })
+	return slices.DeleteFunc(all, func(p diagnosis.PartitionOffsets) bool { return p.End >= 0 && p.Start == p.End }), err
 }
 
 // Lags returns g.Lags for the log bounds that LoadOffsets has stored in the group's partitions.
@@ -43,6 +74,7 @@ func SetLag(partitions []diagnosis.PartitionOffsets, lags []adminclient.Partitio
 		retention := &partitions[i].Retention
 		retention.Loss = p.Lag.Loss
 		retention.Deleted = p.Lag.Deleted()
+		retention.Loss.Uncertain = p.Lag.IsLossUncertain()
 		retention.Used, retention.Limit = p.Lag.RetentionUsed(time.Now())
 	}
 }

@@ -26,6 +26,9 @@ type Group struct {
 	History    []Sample  // earlier observations, oldest first
 	// Reported holds the causes that nodes report for the partitions with HasReportedCause.
 	Reported []Finding
+	// Uncommitted names the other partitions of the topics of a group without members that hold
+	// records. They have no commit, so the lag omits them.
+	Uncommitted []PartitionOffsets
 }
 
 // Offsets holds the offsets of a partition. A missing or unknown offset is -1.
@@ -115,6 +118,10 @@ func (g Group) Diagnose() (all []Finding, final bool) {
 	case len(lagging) > 0 && !slices.ContainsFunc(all, explainsLag):
 		all = append(all, note(KeepingUp, "the group is keeping up").
 			withEvidence("it has committed the end offsets of a recent sample, so the lag consists of newer records"))
+	case len(lagging) == 0 && len(g.Uncommitted) > 0:
+		f := g.describeNoConsumers(nil)
+		f.Fault = false // Consumers that assign partitions manually may be idle, and need only some.
+		all = append(all, f)
 	}
 	return all, !Has(all, Inconclusive, NoLeader)
 }
@@ -253,7 +260,7 @@ func (g Group) describeNoConsumers(behind []PartitionOffsets) Finding {
 	}
 
 	f := fault(NoConsumers, "the group has no running consumers").withEvidence("%s", evidence)
-	f = g.withResetOfDeleted(f, g.Partitions).
+	f = g.withResetOfUncommitted(g.withResetOfDeleted(f, g.Partitions)).
 		withRemedy("start its consumers; consumers that assign partitions manually are visible only by commits")
 	return withRestartAfterSkip(f, behind).
 		withRemedy("%s   # if the group is no longer needed; it discards the group's offsets",

@@ -40,6 +40,17 @@ func (g Group) withResetOfDeleted(f Finding, partitions []PartitionOffsets) Find
 		g.resetCommand(invalid))
 }
 
+// withResetOfUncommitted advises a reset of the partitions that lack an offset to resume from.
+func (g Group) withResetOfUncommitted(f Finding) Finding {
+	if len(g.Uncommitted) == 0 {
+		return f
+	}
+
+	return f.withEvidence("it has no committed offset for the records in %s", List(g.Uncommitted)).
+		withRemedy("%s   # if it needs these records, before the consumers start, or auto.offset.reset=latest skips them",
+			g.resetCommand(g.Uncommitted))
+}
+
 // withOffsetDeletion advises deleting the offsets of those topics of partitions that the members
 // have left.
 func (g Group) withOffsetDeletion(f Finding, partitions []PartitionOffsets) Finding {

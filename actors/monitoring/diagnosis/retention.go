@@ -43,6 +43,13 @@ func (g Group) diagnoseRetention() (all []Finding) {
 		all = append(all, g.describeLoss(lost))
 	}
 
+	uncertain := filter(g.Partitions, func(p PartitionOffsets) bool { return p.Retention.Loss.Uncertain })
+	if uncertain != nil {
+		all = append(all, note(RecordsDeleted, "the group may have missed uncounted records in %s", List(uncertain)).
+			withEvidence("offsets were deleted that its consumers may not have processed, so LOST is unknown or too low").
+			withRemedy("check the consumers' logs for an offset reset, which can also skip retained records"))
+	}
+
 	atRisk := filter(g.Partitions, func(p PartitionOffsets) bool {
 		return p.Retention.Used >= lag.RetentionWarning && p.Retention.Deleted == 0
 	})

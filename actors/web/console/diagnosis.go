@@ -36,6 +36,11 @@ func (c *Console) diagnoseGroup(
 		return nil, err
 	}
 
+	var err error
+	if observed.Uncommitted, err = evidence.LoadUncommitted(ctx, client.Raw, &g.Group); err != nil {
+		return nil, err
+	}
+
 	// The problems name other groups, so they require permission to see the cluster status.
 	observed.Share = g.Type == adminclient.ShareGroup
 	if observed.Share && c.authorizeClusterSection(r) == nil {

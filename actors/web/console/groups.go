@@ -35,7 +35,7 @@ type group struct {
 	adminclient.Group
 	MemberCount int
 	Lag         int64 // total offset lag, or -1 if unknown
-	Lost        int64 // total lost offsets, or -1 if Lag is unknown
+	Lost        int64 // total lost offsets, or -1 if unknown
 	Partitions  []adminclient.PartitionLag
 	Trend       lagtrend.Series // history of Lag
 }
@@ -312,6 +312,7 @@ type groupView struct {
 	pager
 	Findings []diagnosis.Finding
 
+	BeyondEnd         bool // a committed offset on this page is beyond the log end
 	OffersDeadLetters bool
 }
 
@@ -336,6 +337,7 @@ func (c *Console) groupPage(ctx context.Context, r *http.Request) (*pageData, er
 	page.addWarning("cannot load time lag for some partitions", c.resolveLag(ctx, client, true, view.Rows))
 	view.Now = time.Now()
 	view.TimeLag = adminclient.MaxTimeLag(view.Rows, view.Now)
+	view.BeyondEnd = slices.ContainsFunc(view.Rows, func(p adminclient.PartitionLag) bool { return p.Lag.IsBeyondEnd() })
 
 	view.OffersDeadLetters = g.Type == adminclient.ShareGroup && canListDeadLetters(ctx, client, g.Name)
 

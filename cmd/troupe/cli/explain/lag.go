@@ -73,7 +73,11 @@ func explainLag(
 			groups.ResolveLag(ctx, s, true, lags)
 			evidence.SetLag(g.Partitions, lags)
 			if findings, final := g.Diagnose(); final || expired {
-				return &Explanation{Subject: name, Summary: summarizeLag(lags), Causes: findings}, nil
+				summary := summarizeLag(lags)
+				if len(g.Uncommitted) > 0 {
+					summary += "; this omits " + diagnosis.List(g.Uncommitted) + ", without a commit"
+				}
+				return &Explanation{Subject: name, Summary: summary, Causes: findings}, nil
 			}
 		}
 
@@ -107,6 +111,10 @@ func sampleGroup(
 		if m.Epoch != nil && *m.Epoch < *d.AssignmentEpoch {
 			g.Waiting = append(g.Waiting, groups.MemberLabels(m)...)
 		}
+	}
+
+	if g.Uncommitted, err = evidence.LoadUncommitted(ctx, s.Client, d); err != nil {
+		return g, nil, err
 	}
 
 	g.Partitions = evidence.GroupPartitions(d)

@@ -37,7 +37,7 @@ type Listing struct {
 	Protocol    string `json:"protocol_type"`
 	Coordinator int32  `json:"coordinator"`
 	Lag         *int64 `json:"lag"`  // total offset lag; nil if unknown or not requested
-	Lost        *int64 `json:"lost"` // total lost offsets; nil if Lag is nil
+	Lost        *int64 `json:"lost"` // total lost offsets; nil if unknown
 }
 
 func listCommand(t *cli.Tool) *cobra.Command {
@@ -202,7 +202,7 @@ func describeCommand(t *cli.Tool) *cobra.Command {
 		Short:   "Show group members, committed offsets and consumer lag",
 		Long: `Show the state and members of each group, and its consumer lag per partition. LAG is the number of
 offsets that the group has yet to process. LAG-SECONDS is the time for which the first unprocessed record has been in
-the log. LOST is the number of offsets that were deleted before the group committed them. Unlike in
+the log. LOST is a lower bound of the offsets that were deleted before the group committed them. Unlike in
 kafka-consumer-groups, deleted records are not lag, a group that has only transaction markers left has no lag, and an
 assigned partition without a committed offset is measured from the log start offset.`,
 		Args:              cobra.MinimumNArgs(1),

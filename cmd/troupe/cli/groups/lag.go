@@ -22,7 +22,7 @@ type LagRow struct {
 	End        *int64   `json:"end"`       // nil if the partition has no leader
 	Lag        *int64   `json:"lag"`       // offset lag; nil if unknown
 	LagSeconds *float64 `json:"lag_seconds"`
-	Lost       *int64   `json:"lost"` // offsets that were deleted before their commit; nil if Lag is nil
+	Lost       *int64   `json:"lost"` // offsets that were deleted before their commit; nil if unknown
 	Member     string   `json:"member"`
 	Start      *int64   `json:"start" table:"-"`
 	Epoch      *int32   `json:"committed_leader_epoch" table:"-"` // nil if unknown
@@ -100,7 +100,7 @@ func newLagRows(lags []adminclient.PartitionLag, detail LagDetail) []LagRow {
 		}
 		if n := p.Lag.OffsetLag(); detail >= WithOffsetLag && n != lag.Unknown {
 			row.Lag = &n
-			row.Lost = new(p.Lag.Lost())
+			row.Lost = nilIfNegative(p.Lag.Lost())
 		}
 		if d := p.Lag.TimeLag(now); detail == WithTimeLag && d != lag.Unknown {
 			row.LagSeconds = new(d.Round(100 * time.Millisecond).Seconds())
@@ -131,7 +131,7 @@ func addTotalLags(ctx context.Context, s *cli.Session, rows []Listing) {
 	for i, name := range names {
 		if total, ok := adminclient.CompleteLag(lags[name]); ok {
 			rows[i].Lag = &total
-			rows[i].Lost = new(adminclient.TotalLost(lags[name]))
+			rows[i].Lost = nilIfNegative(adminclient.TotalLost(lags[name]))
 		}
 	}
 }

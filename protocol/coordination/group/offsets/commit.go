@@ -88,6 +88,9 @@ func (mgr *Manager) commitOffsets(
 			if o, err = g.succeed(k, o, by); err != nil {
 				return err
 			}
+			if by == byReset {
+				o.loss = g.lossAtReset(now, k, o, &p.UnknownTags)
+			}
 			memoryDelta += g.offsetMemoryDelta(producer, k, o)
 			retainedDelta += g.offsetMemoryDelta(coordination.NoProducer, k, o)
 

@@ -32,6 +32,17 @@ func TestOffsetRecordAfterResumeGolden(t *testing.T) {
 	}
 }
 
+func TestUncertainLossGolden(t *testing.T) {
+	want := lag.Loss{CountedTo: 2, Uncertain: true}
+	value := encodeLoss(want)
+	goldentest.CheckHex(t, value,
+		"0000000000000000000000000000000200000000000000000000000000000000"+"0000000000000000"+"01")
+
+	if got := decodeLoss(value); got != want {
+		t.Errorf("got %+v, want %+v", got, want)
+	}
+}
+
 func TestSkipOutlastsStaleCommits(t *testing.T) {
 	skipped := committedOffset{offset: 6, skipped: true, skippedCount: 3}
 	for _, tc := range []struct {

@@ -58,17 +58,21 @@ func validateSkip(g *Group) *kerr.Error {
 	return nil
 }
 
-// succeed returns o with the state that it inherits from the committed offset of k. g may be nil.
-func (g *Group) succeed(k offsetKey, o committedOffset, by committer) (committedOffset, *kerr.Error) {
-	var before committedOffset
+// replacedBy returns the committed offset of k that o replaces, or the offset -1. g may be nil.
+func (g *Group) replacedBy(k offsetKey, o committedOffset) committedOffset {
 	if g != nil {
 		if stored, ok := g.offsets.get(k); ok && stored.matchesTopicID(o.topicID) {
-			before = stored
+			return stored
 		}
 	}
+	return committedOffset{offset: -1}
+}
 
+// succeed returns o with the state that it inherits from the committed offset of k. g may be nil.
+func (g *Group) succeed(k offsetKey, o committedOffset, by committer) (committedOffset, *kerr.Error) {
+	before := g.replacedBy(k, o)
 	switch {
-	case by == bySkip && o.offset < before.offset:
+	case by == bySkip && o.offset < max(before.offset, 0):
 		return o, kerr.OffsetOutOfRange
 	case by == bySkip:
 		o.skipped = true
