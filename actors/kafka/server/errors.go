@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"net/netip"
 	"os"
 	"runtime"
 	"strings"
@@ -89,7 +90,17 @@ type limitedLog struct {
 const (
 	linesPerSecond              = 10
 	wrongProtocolLinesPerMinute = 3
+	failedAddressesPerMinute    = 1000
 )
+
+// loginFailureLog returns the log for a failed login. An address's first failure in a minute has a
+// separate limit, so that clients that retry quickly do not hide the other clients.
+func (s *Server) loginFailureLog(client netip.Addr) *limitedLog {
+	if s.failedAddresses.Allow(time.Now(), client, time.Minute) {
+		return s.newFailureLog
+	}
+	return s.log
+}
 
 func (l *limitedLog) warn(message string, args ...any) { l.emit(slog.LevelWarn, message, args...) }
 

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"fmt"
 	"io"
 	"log/slog"
 	"net"
@@ -125,6 +126,32 @@ func TestProxyWithoutValidHeaderIsClosedAndLogged(t *testing.T) {
 	}
 	if got := strings.Count(log.String(), missingHeaderMessage); got != wrongProtocolLinesPerMinute {
 		t.Errorf("got %d messages, want %d:\n%s", got, wrongProtocolLinesPerMinute, log)
+	}
+}
+
+func TestProxiedLoginFailuresNameEveryClient(t *testing.T) {
+	security, err := authn.New(authn.Options{
+		Listeners: []string{"PLAINTEXT"},
+		Settings: map[string]string{
+			"listener.security.protocol.map": "PLAINTEXT:SASL_PLAINTEXT",
+			"proxy.protocol.addresses":       "127.0.0.1",
+			"sasl.enabled.mechanisms":        "PLAIN",
+			"sasl.jaas.config":               `org.apache.kafka.common.security.plain.PlainLoginModule required user_alice="secret";`,
+		},
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, address, log := startServer(t, Options{Security: security}, echo)
+
+	var sources []string
+	for i := range 3 * linesPerSecond {
+		sources = append(sources, fmt.Sprint("198.51.100.", i+1))
+		requestAfter(t, address, proxyHeader(t, 2, sources[i])) // omits the login
+	}
+
+	for _, source := range sources {
+		polltest.Until(t, "the log names "+source, func() bool { return strings.Contains(log.String(), source+":") })
 	}
 }
 

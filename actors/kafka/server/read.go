@@ -444,8 +444,8 @@ func (c *conn) logCloseReason(err error) {
 			"listener", c.listener)
 	case errors.As(err, new(authError)):
 		c.server.metrics.closedOnError.Add(1)
-		c.server.log.warn("client authentication failed", "event", "access.login_failed",
-			"client", c.nc.RemoteAddr(), "listener", c.listener, "error", err)
+		c.server.loginFailureLog(c.state.From.Host).warn("client authentication failed",
+			"event", "access.login_failed", "client", c.nc.RemoteAddr(), "listener", c.listener, "error", err)
 	case c.isLoginTimeout(err):
 		c.server.metrics.closedOnError.Add(1)
 		c.server.log.warn("closed client connection: authentication timed out",

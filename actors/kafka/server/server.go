@@ -17,6 +17,7 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/monitoring/inflight"
 	"github.com/troupe-mq/troupe/actors/monitoring/latency"
+	"github.com/troupe-mq/troupe/actors/monitoring/logthrottle"
 	"github.com/troupe-mq/troupe/actors/monitoring/tracing"
 	"github.com/troupe-mq/troupe/actors/monitoring/traffic"
 	"github.com/troupe-mq/troupe/actors/security/authn"
@@ -189,6 +190,8 @@ type Server struct {
 	options          Options
 	log              *limitedLog
 	wrongProtocolLog *limitedLog // logs clients that use the wrong protocol
+	newFailureLog    *limitedLog // see loginFailureLog
+	failedAddresses  logthrottle.Keyed
 	budget           *requestBudget
 	// preauthBudget limits the request memory of unauthenticated connections.
 	preauthBudget     *requestBudget
@@ -227,6 +230,7 @@ func Listen(o Options) (*Server, error) {
 		options:          o,
 		log:              &limitedLog{log: o.Logger, interval: time.Second, maxLines: linesPerSecond},
 		wrongProtocolLog: &limitedLog{log: o.Logger, interval: time.Minute, maxLines: wrongProtocolLinesPerMinute},
+		newFailureLog:    &limitedLog{log: o.Logger, interval: time.Minute, maxLines: failedAddressesPerMinute},
 		stopping:         make(chan struct{}),
 		connPool:         newConnPool(o.MinIdleTime),
 		byListener:       make(map[string]*connPool),
