@@ -106,8 +106,8 @@ func TestApplyAtServerStartupExitsOrReportsRejection(t *testing.T) {
 	if !strings.Contains(got, "cannot apply apply.yaml") {
 		t.Errorf("want the rejected file in the explanation:\n%s", got)
 	}
-	if strings.Contains(got, "protocol mismatch") {
-		t.Errorf("want no protocol mismatch in the explanation:\n%s", got)
+	if strings.Contains(got, "check the port and security.protocol") {
+		t.Errorf("want no advice about the protocol in the explanation:\n%s", got)
 	}
 
 	// Without the ACL, the node serves clients and reports the rejection.

@@ -67,9 +67,10 @@ func (s settings) connectError(err error) error {
 			servers, cause)
 	}
 
-	// A node that rejects all clients also closes the connection without a response.
-	return Failf("protocol mismatch with %s: %s\nthe client connected %s TLS: check the port and security.protocol; "+
-		"if both are correct, `troupe cluster status` shows whether the node rejects clients",
+	// A wrong protocol, a node that rejects all clients and a load balancer without a node all close
+	// the connection without a response.
+	return Failf("no Kafka response from %s: %s\nthe client connected %s TLS: check the port and security.protocol; "+
+		"if both are correct, `troupe cluster status` shows whether the nodes are down or reject clients",
 		servers, cause, IfElse(s.usesTLS(), "with", "without"))
 }
 
