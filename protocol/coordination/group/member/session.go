@@ -58,7 +58,8 @@ func (s *Session) deadlines() []*int64 {
 	return []*int64{&s.ExpiresAt, &s.RevokeDeadline, &s.JoinDeadline}
 }
 
-func (s *Session) session() *Session { return s }
+// Timers implements Timed.
+func (s *Session) Timers() *Session { return s }
 
 // OnDisconnect shortens the session after the member's connection closes, which may indicate a
 // crash. A live member reconnects and renews it. The session is unchanged if the shorter timeout
@@ -102,7 +103,8 @@ func (s *Session) RenewThroughCommit(now int64, g *offsets.Group) {
 
 // Timed is a group member that embeds a Session.
 type Timed interface {
-	session() *Session
+	// Timers returns the embedded Session.
+	Timers() *Session
 	// Identify returns the names that the log reports when the member expires.
 	Identify() (id, clientID, clientHost string)
 }
@@ -110,7 +112,7 @@ type Timed interface {
 // Deadline returns the earliest deadline of the members, or 0 if no timer applies.
 func Deadline[M Timed](members map[string]M) (next int64) {
 	for _, m := range members {
-		next = coordination.EarlierDeadline(next, m.session().NextDeadline())
+		next = coordination.EarlierDeadline(next, m.Timers().NextDeadline())
 	}
 	return next
 }
@@ -122,7 +124,7 @@ func Expire[M Timed](g *offsets.Group, now int64, members []M, remove func(now i
 
 	var removed []M
 	for _, m := range members {
-		if s := m.session(); hasPassed(s.NextDeadline()) {
+		if s := m.Timers(); hasPassed(s.NextDeadline()) {
 			expired := offsets.ExpiredMember{SessionExpired: s.ExpiresAt <= now, SessionMS: s.SessionMS}
 			expired.ID, expired.ClientID, expired.ClientHost = m.Identify()
 			g.RecordExpiry(expired)
@@ -135,7 +137,7 @@ func Expire[M Timed](g *offsets.Group, now int64, members []M, remove func(now i
 
 	// The removal could not be written. Postpone the expired deadlines to retry it later.
 	for _, m := range removed {
-		for _, deadline := range m.session().deadlines() {
+		for _, deadline := range m.Timers().deadlines() {
 			if hasPassed(*deadline) {
 				*deadline = now + RemovalRetryMS
 			}
