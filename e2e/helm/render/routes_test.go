@@ -182,7 +182,7 @@ func (all manifests) destinations() map[string]string {
 	return found
 }
 
-// mountSecrets replaces cert-manager and the kubelet. It returns a directory like a pod's /etc/troupe.
+// mountSecrets replaces cert-manager and the kubelet. It returns a pod's /etc/troupe.
 func (all manifests) mountSecrets(t *testing.T) string {
 	t.Helper()
 	dir := t.TempDir()
