@@ -26,6 +26,9 @@ type Client struct {
 	// Reserve, if not nil, is called with the estimated memory for a group's partitions before they
 	// are expanded. Its error becomes the error of that group.
 	Reserve func(bytes int64) error
+	// MayDescribe, if not nil, reports the user's permission for a topic. ListGroups then needs no
+	// list of all topics, and reports a moving coordinator without retrying.
+	MayDescribe func(topic string) bool
 }
 
 // New returns a Client that sends requests through k.

@@ -35,8 +35,18 @@ func (e IncompleteListError) Unwrap() error { return e.Err }
 // ListGroups replaces the method of kadm, which silently omits the groups of a moving coordinator.
 // The result can be partial after an error.
 func (cl Client) ListGroups(ctx context.Context, states ...string) (kadm.ListedGroups, error) {
+	const stateTopic = "__consumer_offsets"
 	list := func([]int32) (kadm.ListedGroups, error) { return cl.Client.ListGroups(ctx, states...) }
-	return ListFromCoordinators(ctx, cl.Raw, "__consumer_offsets", cl.CoordinatorTimeout, list)
+	if cl.MayDescribe == nil {
+		return ListFromCoordinators(ctx, cl.Raw, stateTopic, cl.CoordinatorTimeout, list)
+	}
+	if !cl.MayDescribe(stateTopic) {
+		return list(nil)
+	}
+
+	before, leaderErr := describeLeaders(ctx, cl.Raw, stateTopic)
+	listed, err := list(nil)
+	return listed, cmp.Or(err, asFailover(leaderErr), before.checkUnchanged(ctx, cl.Raw, stateTopic))
 }
 
 // ListFromCoordinators lists entries that are stored in stateTopic. list must query at least the

@@ -181,6 +181,13 @@ func (b *fakeBroker) metadata(request *kmsg.MetadataRequest, r *kmsg.MetadataRes
 		}
 		r.Topics = append(r.Topics, topic)
 	}
+
+	for _, t := range request.Topics {
+		if _, exists := b.topics[*t.Topic]; !exists {
+			r.Topics = append(r.Topics,
+				kmsg.MetadataResponseTopic{Topic: t.Topic, ErrorCode: kerr.UnknownTopicOrPartition.Code})
+		}
+	}
 }
 
 func listFakeOffsets(request *kmsg.ListOffsetsRequest, r *kmsg.ListOffsetsResponse) {

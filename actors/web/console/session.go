@@ -62,11 +62,13 @@ func ownerOf(caller httpauth.Caller) string { return fmt.Sprint(caller.IsAdmin, 
 
 // newUserClient returns a client without coordinator retries, which would delay the rest of a page.
 func newUserClient(k *kafkaClient, responses *responseBudget) *userClient {
-	return &userClient{
+	c := &userClient{
 		Client:    adminclient.Client{Client: kadm.NewClient(k.Client), Raw: k.Client, Reserve: responses.reserve},
 		config:    k.config,
 		responses: responses,
 	}
+	c.MayDescribe = func(topic string) bool { return c.permissions.Topic(topic).Describe() }
+	return c
 }
 
 // fetchAllTopicMetadata returns all topics that the user may describe, sorted by name. It queries
