@@ -43,10 +43,9 @@ tasks:
         sed -E '/: (analysis skipped|failed prerequisites)/d'
 
   test:race:short:
-    summary: Run 20 in-process clusters and the tests of the write path with the race detector
+    summary: Run the tests of the write path with the race detector
     cmds:
       - CGO_ENABLED=1 go test -race -vet=off ./actors ./actors/groupcommit ./actors/replica ./actors/transport
-      - CGO_ENABLED=1 go test -race -tags long -vet=off -run '^TestConcurrentClusters$' ./e2e/troupetest
 
   # sim:mutants runs the skipped test, which checks the simulator instead of the broker.
   test:long:

@@ -331,7 +331,7 @@ tasks:
     summary: Run all unit tests and 20 in-process clusters with the race detector (-- -tags long,root adds long tests)
     cmds:
       - CGO_ENABLED=1 go test -race -vet=off -timeout 20m {{.CLI_ARGS}} $(go list ./... | grep -v /e2e)
-      - task: test:race:short
+      - CGO_ENABLED=1 go test -race -tags long -vet=off -run '^TestConcurrentClusters$' ./e2e/troupetest
 
   e2e:serializers:
     summary: Test the schema registry with Confluent's Python and Node.js serializers and with franz-go
