@@ -160,9 +160,10 @@ func (v *staleVolume) checkOmitsOtherSide(m *world.Machine, separations []storag
 }
 
 // watchLogs returns a function that verifies that a node's committed entries have not changed
-// since.
+// since, unless a client has deleted their topic. The node must be running during that call.
 func (v *staleVolume) watchLogs(m *world.Machine) (check func()) {
 	type position struct {
+		group   storage.RaftGroupID
 		replica storage.ReplicaID
 		index   uint64
 	}
@@ -172,13 +173,17 @@ func (v *staleVolume) watchLogs(m *world.Machine) (check func()) {
 	for _, s := range store.Backup().States() {
 		for i := s.Start.Index + 1; i <= s.Commit; i++ {
 			e, _ := store.EntryInfo(memory.Durable, s.Replica, i)
-			checksums[position{s.Replica, i}] = e.CRC
+			checksums[position{s.RaftGroup, s.Replica, i}] = e.CRC
 		}
 	}
 
 	return func() {
 		for at, want := range checksums {
 			s, exists := store.State(memory.Durable, at.replica)
+			if !exists && m.Process.Node.Image().RaftGroup(at.group) == nil {
+				continue // The metadata log, which records the deletion, is verified too.
+			}
+
 			isTrimmed := exists && at.index <= s.Start.Index
 			if e, _ := store.EntryInfo(memory.Durable, at.replica, at.index); !isTrimmed && e.CRC != want {
 				v.t.Errorf("n%d has lost entry %d of replica %d", m.ID, at.index, at.replica)
@@ -228,6 +233,12 @@ func (v *staleVolume) keepOneSide(kept, discarded []*world.Machine) {
 	})
 
 	for _, m := range discarded {
+		// Both histories can have assigned the same replica ID. The kept replica has lost no state.
+		for _, k := range kept {
+			for _, s := range k.Disk.Store.Backup().States() {
+				m.Disk.Store.LoseReplica(s.Replica)
+			}
+		}
 		v.ReplaceDisk(m, "set aside")
 		v.Start(m)
 	}
