@@ -47,7 +47,7 @@ tasks:
     cmds:
       - CGO_ENABLED=1 go test -race -vet=off ./actors ./actors/groupcommit ./actors/replica ./actors/transport
 
-  # sim:mutants runs the skipped test, which checks the simulator instead of the broker.
+  # The nightly sim:mutants and test:latency run the skipped simulations, which take the most CPU time.
   test:long:
     summary: Run the long tests and the disk and network fault tests (requires root)
     deps: ['require:root', binary]
@@ -57,7 +57,8 @@ tasks:
     cmds:
       - .ci/select-tests long > .task/long-tests.txt
       - >-
-        go test -tags long,root -count=1 -vet=off -p 2 -parallel 4 -timeout 40m -skip TestMutantsAreDetected
+        go test -tags long,root -count=1 -vet=off -p 2 -parallel 4 -timeout 40m
+        -skip 'TestMutantsAreDetected|TestLivenessDuringEveryFaultType|TestProducerCrowdScenario'
         $(cat .task/long-tests.txt)
 
   # The Rust example takes minutes to compile, so only e2e:clients runs it.
