@@ -121,6 +121,7 @@ expect 'NOT healthy'
 @run scaling until troupe cluster status
 @run scaling HOST[4]=127.0.0.1
 @run scaling configure-node.sh
+grep -E '^(offsets|delegation)\.' node-1/troupe.yaml >> node-4/troupe.yaml # the settings added since the deployment
 @run scaling start_node 4
 await '^4 +yes' troupe cluster moves
 await_moves
