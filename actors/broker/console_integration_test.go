@@ -31,8 +31,8 @@ func grantAlice(t *testing.T, client *kgo.Client, acl *kadm.ACLBuilder, operatio
 }
 
 // startExternalRegistry runs the registry of another cluster, with an Avro schema for the values of
-// each topic. It returns a client for the console, and the prefix of encoded values. The caller must
-// call stop before the leak check of a later broker.
+// each topic. It returns a client for the console, and the prefix of encoded values. The caller
+// must call stop before the leak check of a later broker.
 func startExternalRegistry(t *testing.T, topics ...string) (_ recordcodec.Registry, prefix string, stop func()) {
 	t.Helper()
 	b := startSingleBroker(t, memory.New(), func(c *broker.Config) {

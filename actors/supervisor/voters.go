@@ -105,9 +105,9 @@ func checkMatchingCapacity(image *metadata.Image, id metadata.NodeID) *protocol.
 
 // CheckDecommission returns an error if the cluster cannot continue without node id: too few nodes
 // would remain for the replicas, a setting that protects data would end, or the remaining metadata
-// voters would lack a live majority. Raft could neither complete nor cancel a change to such voters.
-// isLive reports whether a node is running with its data. An unknown node passes, because DrainNode
-// rejects it.
+// voters would lack a live majority. Raft could neither complete nor cancel a change to such
+// voters. isLive reports whether a node is running with its data. An unknown node passes, because
+// DrainNode rejects it.
 func CheckDecommission(image *metadata.Image, isLive func(metadata.NodeID) bool, id metadata.NodeID) error {
 	if image.Nodes[id] == nil {
 		return nil

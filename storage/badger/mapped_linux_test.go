@@ -20,7 +20,7 @@ func mappingKiB(t *testing.T, path, field string) (kib int) {
 	t.Helper()
 	text, err := os.ReadFile("/proc/self/smaps")
 	if err != nil {
-		t.Skip(err)
+		t.Fatal(err)
 	}
 
 	inMapping := false
@@ -94,7 +94,7 @@ func TestActiveFilesHaveRandomAccessAdvice(t *testing.T) {
 
 	smaps, err := os.ReadFile("/proc/self/smaps")
 	if err != nil {
-		t.Skip(err)
+		t.Fatal(err)
 	}
 	for _, pattern := range []string{"*.mem", "*.vlog"} {
 		path := files.Newest(s.options.Dir, pattern)

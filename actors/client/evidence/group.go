@@ -25,8 +25,8 @@ func GroupPartitions(g *adminclient.Group) (all []diagnosis.PartitionOffsets) {
 	return all
 }
 
-// LoadUncommitted returns the value of diagnosis.Group.Uncommitted. It includes the partitions whose
-// offsets cannot be listed, because they may hold records.
+// LoadUncommitted returns the value of diagnosis.Group.Uncommitted. It includes the partitions
+// whose offsets cannot be listed, because they may hold records.
 func LoadUncommitted(
 	ctx context.Context, client *kgo.Client, g *adminclient.Group,
 ) (all []diagnosis.PartitionOffsets, err error) {

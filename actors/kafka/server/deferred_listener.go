@@ -1,8 +1,8 @@
 package server
 
 // deferredListener is a listener that no client can log in to until the OAuth signing keys arrive.
-// Its port is closed meanwhile, as on a stopped node. Accepting and closing connections would pass a
-// load balancer's health check, and kafka-python backs off only after a failed connect.
+// Its port is closed meanwhile, as on a stopped node. Accepting and closing connections would pass
+// a load balancer's health check, and kafka-python backs off only after a failed connect.
 type deferredListener struct {
 	name, address string
 	keys          <-chan struct{} // closed when the keys have arrived

@@ -26,8 +26,8 @@ type Group struct {
 	History    []Sample  // earlier observations, oldest first
 	// Reported holds the causes that nodes report for the partitions with HasReportedCause.
 	Reported []Finding
-	// Uncommitted names the other partitions of the topics of a group without members that hold
-	// records. They have no commit, so the lag omits them.
+	// Uncommitted lists the partitions in the group's topics that hold records but have no commit.
+	// It is set only if the group has no members, because the lag then omits these partitions.
 	Uncommitted []PartitionOffsets
 }
 

@@ -42,7 +42,7 @@ func commitIndexes(all []total) (indexes []int) {
 	return indexes
 }
 
-// trend holds the rates of a set of partitions, in offsets per second or rate.Unknown.
+// trend holds the rates for some partitions, in offsets per second or rate.Unknown.
 type trend struct {
 	partitions         []PartitionOffsets
 	consumed, produced float64

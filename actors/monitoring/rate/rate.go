@@ -1,4 +1,4 @@
-// Package rate defines the rate of a counter for the CLI, the console and the diagnosis.
+// Package rate computes counter rates for the CLI, the console and the diagnosis.
 //
 // Counters advance in steps, such as commits and batches. The average over a fixed period depends
 // on how many steps happen to fall into it, so a Meter averages from one step to a later step. The
@@ -38,7 +38,7 @@ type Meter struct {
 
 type mark struct{ at, total int64 }
 
-// Start begins the measurement of a counter that is created with the value 0.
+// Start begins measuring a counter that is created with the value 0.
 func (m *Meter) Start(now time.Time) {
 	m.restart(mark{at: now.UnixMilli()})
 	m.isAligned = true

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// Activity holds the times of a topic's last write and fetch, by the clocks of the nodes that
+// Activity holds a topic's last write and fetch times, by the clocks of the nodes that
 // served them. A time is zero if it is unknown.
 type Activity struct {
 	Topic     TopicID   `json:"Topic"`

@@ -116,7 +116,7 @@ func (a *Authority) Issue(r Request) (certificate, key []byte, err error) {
 	return certificatePEM(c), keyPEM(privateKey), nil
 }
 
-// ReadHosts returns the DNS and IP subject alternative names of the first certificate in a PEM file.
+// ReadHosts returns the DNS and IP subject alternative names of a PEM file's first certificate.
 func ReadHosts(path string) ([]string, error) {
 	text, err := ReadFile(path)
 	if err != nil {

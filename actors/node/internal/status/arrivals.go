@@ -51,7 +51,7 @@ type savedArrivals struct {
 	Since     time.Time
 }
 
-// observe records the end of a log, and reports whether its leader has just appended to it.
+// observe records the log end offset, and reports whether its leader has just appended to it.
 func (t *arrivalTable) observe(ref *replica.Ref, now time.Time) (isWritten bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -115,7 +115,7 @@ func (c *LeaderClient) LastGrowth(v *replica.View) (at time.Time) {
 	return at
 }
 
-// merge adds the times of a peer or a saved file.
+// merge adds the arrival times from a peer or a saved file.
 func (t *arrivalTable) merge(logs arrivalsByLog, now time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -210,7 +210,7 @@ func (o *Observer) TrackArrivals() {
 func (o *Observer) observeArrivals() time.Time {
 	image, now := o.nodeCtx.Image(), o.nodeCtx.Now()
 	o.Replicas.Each(func(ref *replica.Ref) {
-		// The traffic table counts only the writes of clients, not those of mirrors or dead letters.
+		// The traffic table counts only client writes, not mirrored or dead-letter records.
 		p := image.RaftGroup(ref.RaftGroup)
 		if p != nil && o.arrivals.observe(ref, now) && image.Topics[p.Topic] != nil {
 			o.Traffic.AddActivities(time.Time{}, traffic.Activity{Topic: image.Topics[p.Topic].ID, LastWrite: now})

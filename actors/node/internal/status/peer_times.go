@@ -40,7 +40,7 @@ func (o *Observer) handleTimes(_ metadata.NodeID, logs []storage.RaftGroupID) (p
 	return times, nil
 }
 
-// CopyPeerTimes copies the times of all peers until the node stops. The activity of a topic thus
+// CopyPeerTimes copies the times of all peers until the node stops. A topic's activity thus
 // outlives the node that served it, and a new leader learns when the records arrived that it
 // received late. The copy is best effort, and older releases reject it.
 func (o *Observer) CopyPeerTimes() {
