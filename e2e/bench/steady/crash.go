@@ -39,7 +39,7 @@ func (r *runner) measureCrash() {
 // killLeaderDuringLoad kills a leader of the topic during a light load. It returns that node, and
 // the longest time that a record waited for its acknowledgement.
 func (r *runner) killLeaderDuringLoad(topic string) (victim *cluster.Node, stall time.Duration) {
-	const warmUpWindows, windowsBeforeKill, windowsAfterKill = 2, 1, 6
+	const windowsBeforeKill, windowsAfterKill = 1, 6
 
 	// newClient refreshes metadata sooner than an application's client, which would shorten the stall.
 	cl, err := kgo.NewClient(kgo.SeedBrokers(r.seeds...), kgo.DefaultProduceTopic(topic))
@@ -49,8 +49,9 @@ func (r *runner) killLeaderDuringLoad(topic string) (victim *cluster.Node, stall
 	l := r.newLoad("crash")
 	defer l.fail(nil)
 
-	// Connection setup must not count as a stall.
-	produceAndFlush(l, cl, warmUpWindows*r.Window)
+	// Connection setup must not count as a stall. Neither must the interval after the client's first
+	// metadata request, in which it sends no other.
+	produceAndFlush(l, cl, cl.OptValue(kgo.MetadataMinAge).(time.Duration))
 	l.drain()
 	victim = r.chooseCrashVictim(topic)
 
