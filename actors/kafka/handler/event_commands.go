@@ -126,12 +126,12 @@ func describeCommand(image *metadata.Image, c metadata.Command) []adminChange {
 		change = newAdminChange("admin.decommission", "node decommissioning requested", "peer", c.DrainNode.Node).
 			on(authz.Alter, clusterPart(fmt.Sprint("broker ", c.DrainNode.Node)))
 	default:
-		return describeSecurityCommand(c)
+		return describeSecurityCommand(image, c)
 	}
 	return []adminChange{change}
 }
 
-func describeSecurityCommand(c metadata.Command) (all []adminChange) {
+func describeSecurityCommand(image *metadata.Image, c metadata.Command) (all []adminChange) {
 	switch {
 	case c.CreateACLs != nil:
 		return aclsChanged("acl.created", "ACLs created", c.CreateACLs.ACLs)
@@ -145,11 +145,24 @@ func describeSecurityCommand(c metadata.Command) (all []adminChange) {
 			all = append(all, userChanged("user.password_deleted", "user password deleted", u.User))
 		}
 	case c.AlterTokens != nil:
-		all = append(all, newAdminChange("token.changed", "delegation tokens changed",
-			"created", len(c.AlterTokens.Create), "expiry_changed", len(c.AlterTokens.Expire),
-			"deleted", len(c.AlterTokens.Delete)))
+		return []adminChange{tokensChanged(image, c.AlterTokens)}
 	}
 	return all
+}
+
+func tokensChanged(image *metadata.Image, c *metadata.AlterTokens) adminChange {
+	var resources []authz.Resource
+	for _, t := range c.Create {
+		resources = append(resources, clusterPart("token "+t.ID+" of "+t.Owner))
+	}
+	for _, id := range slices.Concat(slices.Sorted(maps.Keys(c.Expire)), c.Delete) {
+		resources = append(resources, clusterPart("token "+id+" of "+image.Tokens[id].Owner))
+	}
+
+	change := newAdminChange("token.changed", "delegation tokens changed",
+		"created", len(c.Create), "expiry_changed", len(c.Expire), "deleted", len(c.Delete),
+		"tokens", logList(resources, func(r authz.Resource) string { return r.Name }))
+	return change.on(authz.Alter, resources...)
 }
 
 func aclsChanged(event, message string, acls []metadata.ACL) (all []adminChange) {

@@ -71,3 +71,20 @@ func TestSettingEventsHaveOldAndNewValues(t *testing.T) {
 		}
 	}
 }
+
+func TestTokenEventsNameTokenAndOwner(t *testing.T) {
+	image := &metadata.Image{Tokens: map[string]metadata.Token{"old": {ID: "old", Owner: "User:bob"}}}
+	for _, tc := range []struct {
+		command metadata.AlterTokens
+		want    string
+	}{
+		{metadata.AlterTokens{Create: []metadata.Token{{ID: "new", Owner: "User:eve"}}}, "token new of User:eve"},
+		{metadata.AlterTokens{Expire: map[string]int64{"old": 1}}, "token old of User:bob"},
+		{metadata.AlterTokens{Delete: []string{"old"}}, "token old of User:bob"},
+	} {
+		change := describeCommand(image, metadata.Command{AlterTokens: &tc.command})[0]
+		if len(change.resources) != 1 || change.resources[0].Name != tc.want || !slices.Contains(change.attrs, any(tc.want)) {
+			t.Errorf("got resources %v and attributes %v, want both to name %q", change.resources, change.attrs, tc.want)
+		}
+	}
+}
