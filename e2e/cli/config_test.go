@@ -28,6 +28,8 @@ func testConfigs(s shell) {
 		expect{line: "topic alter settled --set retention.ms=5s --yes", out: "settled altered"},
 		expect{line: "config alter broker all --set log.retention.ms=777000 --yes", out: "all altered"},
 		expect{line: "config describe broker 1", out: "log.retention.ms 777000 dynamic_default_broker"},
+		expect{line: "topic alter settled --unset retension.ms --yes", err: "unknown topic setting", code: 2},
+		expect{line: "config alter broker all --unset log.retension.ms --yes", err: "unknown broker setting", code: 2},
 		expect{line: "config alter broker all --unset log.retention.ms --yes", out: "all altered"},
 		expect{line: "config alter broker 1 --set log.retention.ms=never", err: "1:", code: 1},
 		expect{line: "topic create dlq.x --set errors.deadletterqueue.group.enable=true"},

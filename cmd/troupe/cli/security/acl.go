@@ -86,7 +86,7 @@ func (a *ACLSpec) addFlags(c *cobra.Command) {
 	addPrincipalsFlag(f, &a.Users, "user", "user resources, for the create_tokens and describe_tokens operations")
 	f.StringSliceVar(&a.Tokens, "token", nil, "delegation token IDs, for the describe operation")
 	f.BoolVar(&a.Cluster, "cluster", false, "select the cluster resource")
-	f.BoolVar(&a.Prefixed, "prefixed", false, "treat resource names as prefixes")
+	f.BoolVar(&a.Prefixed, "prefixed", false, "treat resource names as prefixes; without it, a filter matches both patterns")
 }
 
 // toSet converts the flags to an ACL set, leaving unspecified fields empty.
@@ -253,6 +253,9 @@ func aclDeleteCommand(t *cli.Tool) *cobra.Command {
 			rows, err := findACLRows(ctx, s, r)
 			if err != nil {
 				return err
+			}
+			if len(rows) == 0 {
+				s.Notef("no ACL matches these filters; `troupe acl list` shows the others")
 			}
 			if a.PlanOnly() {
 				return errors.Join(s.PrintRows(rows), a.FinishPlan())

@@ -225,6 +225,9 @@ func tokenExpireCommand(t *cli.Tool) *cobra.Command {
 			if err != nil {
 				return err
 			}
+			if len(results) == 0 { // Brokers omit the tokens that the caller may not describe.
+				return cli.Failf("found no token to expire: check the name, and that you have describe_tokens on that user")
+			}
 			return s.PrintOutcome(a, results...)
 		}),
 	}

@@ -277,6 +277,9 @@ func (f *alterFlags) run(ctx context.Context, s *cli.Session, kind string, names
 	if len(all) == 0 {
 		return cli.Usagef("nothing to alter: specify --set name=value or --unset name")
 	}
+	if err := checkUnsetNames(ctx, s, kind, names, f.changes.Unset); err != nil {
+		return err
+	}
 	NoteIneffectiveSettings(s, kind, all)
 
 	// Only topics have a preview, which is also printed with --yes.
@@ -305,18 +308,45 @@ func (f *alterFlags) run(ctx context.Context, s *cli.Session, kind string, names
 	return a.FinishPlan()
 }
 
-// NoteIneffectiveSettings reports the settings that Troupe accepts only for compatibility. The note
-// names Troupe, because the command also works with Kafka.
-func NoteIneffectiveSettings(s *cli.Session, kind string, changes []kadm.AlterConfig) {
-	lookup := configdef.Topic
-	if kind == "broker" {
-		lookup = configdef.Broker
-	} else if kind != "topic" {
-		return
+// definitions looks up Troupe's settings, by resource type.
+var definitions = map[string]func(name string) *configdef.Setting{
+	"topic": configdef.Topic, "broker": configdef.Broker, "group": configdef.Group,
+	"client-metrics": configdef.ClientMetrics,
+}
+
+// checkUnsetNames rejects a setting that neither Troupe nor any of the resources has. Brokers accept
+// the removal of any name.
+func checkUnsetNames(ctx context.Context, s *cli.Session, kind string, names, unset []string) error {
+	lookup, known := definitions[kind]
+	if !known {
+		return unknownResourceTypeError(kind)
 	}
 
+	for _, setting := range unset {
+		if lookup(setting) != nil {
+			continue
+		}
+		resources, err := describeConfigs(ctx, s, kind, names)
+		if err != nil {
+			return err
+		}
+
+		// If a resource cannot be described, its alteration reports the cause.
+		mayHaveSetting := func(r kadm.ResourceConfig) bool {
+			return r.Err != nil || slices.ContainsFunc(r.Configs, func(c kadm.Config) bool { return c.Key == setting })
+		}
+		if !slices.ContainsFunc(resources, mayHaveSetting) {
+			return cli.Usagef("--unset: unknown %s setting %q", kind, setting)
+		}
+	}
+	return nil
+}
+
+// NoteIneffectiveSettings reports the settings that Troupe accepts only for compatibility. The note
+// names Troupe, because the command also works with Kafka. kind must be a valid resource type.
+func NoteIneffectiveSettings(s *cli.Session, kind string, changes []kadm.AlterConfig) {
 	for _, c := range changes {
-		if d := lookup(c.Name); c.Value != nil && d != nil && d.Support == configdef.NotApplicable {
+		if d := definitions[kind](c.Name); c.Value != nil && d != nil && d.Support == configdef.NotApplicable {
 			s.Notef("%s has no effect on a Troupe cluster: %s", cli.Sanitize(c.Name),
 				strings.TrimPrefix(d.Doc, "Has no effect: "))
 		}
@@ -328,10 +358,6 @@ func NoteIneffectiveSettings(s *cli.Session, kind string, changes []kadm.AlterCo
 func alterResources(
 	ctx context.Context, s *cli.Session, kind string, names []string, changes []kadm.AlterConfig, dryRun bool,
 ) error {
-	resourceType, known := resourceTypes[kind]
-	if !known {
-		return unknownResourceTypeError(kind)
-	}
 	if kind == "broker" {
 		ids, err := parseBrokerIDs(names)
 		if err != nil {
@@ -343,7 +369,7 @@ func alterResources(
 		}
 	}
 
-	altered, err := s.Admin.AlterConfigs(ctx, dryRun, changes, resourceType, names...)
+	altered, err := s.Admin.AlterConfigs(ctx, dryRun, changes, resourceTypes[kind], names...)
 	if err != nil {
 		return err
 	}
