@@ -106,6 +106,9 @@ func (b *builder) serve() {
 
 	b.liveness.AwaitCurrentMetadata()
 	b.members.FailIfStandalone()
+
+	// With IDs in reserve, new producers do not depend on the metadata leader's disk.
+	b.transactions.WaitForProducerIDs(time.Second)
 	if b.nodeCtx.Stopped() {
 		return
 	}

@@ -64,17 +64,21 @@ func TestPausedCoordinatorDiskDelaysNoOffsetCommit(t *testing.T) {
 	})
 }
 
-func TestPausedMetadataFollowerDiskDelaysNoNewProducer(t *testing.T) {
-	runPartitionTest(t, func(c *partitionCluster) {
-		paused := (c.Machines[0].Process.Node.MetaLeader() + 1) % 3
-		c.Machines[paused].Disk.Hung = true
+func TestPausedDiskDelaysNoNewProducer(t *testing.T) {
+	// Only a follower's pause permits the reservation of further blocks.
+	for distanceFromLeader, producers := range []int{metadata.ProducerIDBlockSize, 2 * metadata.ProducerIDBlockSize} {
+		runPartitionTest(t, func(c *partitionCluster) {
+			paused := (c.Machines[0].Process.Node.MetaLeader() + metadata.NodeID(distanceFromLeader)) % 3
+			c.Machines[paused].Disk.Hung = true
 
-		response, _ := c.request(paused, &kmsg.InitProducerIDRequest{}).(*kmsg.InitProducerIDResponse)
-
-		if response == nil || response.ErrorCode != 0 {
-			t.Errorf("got %+v, want a producer ID", response)
-		}
-	})
+			for i := range producers {
+				response, _ := c.request(paused, &kmsg.InitProducerIDRequest{}).(*kmsg.InitProducerIDResponse)
+				if response == nil || response.ErrorCode != 0 {
+					t.Fatalf("producer %d: got %+v, want a producer ID", i, response)
+				}
+			}
+		})
+	}
 }
 
 func TestPausedLeaderDiskIsNoCopy(t *testing.T) {

@@ -118,7 +118,7 @@ var apis = []API{
 		Max:         5,
 		Required:    []Requirement{{idempotentWriteOnCluster, writeOnTopic}},
 		Conditional: requireAll(writeOnTransactionalID),
-		bind:        func(t *Table) func(*Call) { return t.ids.initProducerID },
+		bind:        bindFunc(initProducerID),
 	},
 	{
 		Key:      kmsg.OffsetForLeaderEpoch,

@@ -21,7 +21,6 @@ type Table struct {
 	repeats       logthrottle.Keyed
 	failures      failureTracker
 	listings      listingQueues
-	ids           *producerIDAllocator
 	sessions      *fetchSessions
 	groups        Groups
 	txns          Transactions
@@ -46,7 +45,6 @@ func NewTable(c Cluster, groups Groups, txns Transactions, shares Shares, log *s
 	t := &Table{
 		cluster:  c,
 		log:      log,
-		ids:      newProducerIDAllocator(c),
 		groups:   groups,
 		txns:     txns,
 		shares:   shares,

@@ -128,7 +128,9 @@ func (t *fakeTransactions) DoAll(run TransactionCommand, reject func(*protocol.E
 	return 1
 }
 
-func (t *fakeTransactions) WaitForProducerIDs() {}
+func (t *fakeTransactions) WaitForProducerIDs(time.Duration) bool { return true }
+
+func (t *fakeTransactions) NextProducerID() (int64, bool) { return 1, true }
 
 // noopShares implements Shares with no records and no state.
 type noopShares struct{}

@@ -1,6 +1,8 @@
 package handler
 
 import (
+	"time"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/troupe-mq/troupe/actors/coordinator"
@@ -16,15 +18,17 @@ type TransactionCommand = coordinator.Command[*txn.Coordinator]
 // Transactions provides access to this node's transaction coordinators.
 type Transactions interface {
 	Coordinators[*txn.Coordinator]
-	// WaitForProducerIDs blocks until producer IDs are available, or their allocation fails or
-	// times out.
-	WaitForProducerIDs()
+	// WaitForProducerIDs blocks until producer IDs are available, and returns false if their
+	// reservation fails or exceeds timeout. Other callers can use them up in the meantime.
+	WaitForProducerIDs(timeout time.Duration) bool
+	// NextProducerID returns an unused producer ID, or false if none is available.
+	NextProducerID() (int64, bool)
 }
 
 // initTransactionalProducer handles InitProducerID for a transactional ID, fencing any previous
 // producer.
 func (c *Call) initTransactionalProducer(request *kmsg.InitProducerIDRequest) {
-	c.transactions.WaitForProducerIDs()
+	c.transactions.WaitForProducerIDs(producerIDTimeout)
 	c.Transaction(*request.TransactionalID, authz.Write).Do(func(now int64, coord *txn.Coordinator) {
 		id := logLabel(*request.TransactionalID)
 		from := c.requester()

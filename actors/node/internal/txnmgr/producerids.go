@@ -23,6 +23,7 @@ type producerIDAllocator struct {
 	mu        sync.Mutex
 	blocks    []idBlock
 	available int
+	fetched   int           // number of blocks reserved so far
 	fetching  chan struct{} // closed when the fetch ends; nil if no fetch is in flight
 }
 
@@ -68,7 +69,7 @@ func (p *producerIDAllocator) fetchBlock(done chan struct{}) {
 
 	// Each block follows a random gap. Otherwise a producer that is redirected from another
 	// cluster, or from a copy of this one, could share its ID with a local producer, whose records
-	// would be discarded as duplicates.
+	// would be discarded as duplicates (ADR 19).
 	result, err := p.mgr.Metadata.Submit(ctx, metadata.ProducerIDBlockCommand(actors.Random()))
 	err = metadata.CommandError(result, err)
 
@@ -78,26 +79,36 @@ func (p *producerIDAllocator) fetchBlock(done chan struct{}) {
 		first := result.FirstProducerID
 		p.blocks = append(p.blocks, idBlock{next: first, end: first + producerIDBlockSize})
 		p.available += producerIDBlockSize
+		p.fetched++
 	} else {
-		nodeCtx.Log.Warn("failed to allocate producer IDs for transactions; will retry", "error", err)
+		nodeCtx.Log.Warn("failed to allocate producer IDs; will retry", "error", err)
 	}
 
 	p.fetching = nil
 	close(done)
 }
 
-// WaitForProducerIDs blocks until producer IDs are available or one fetch has failed or timed out.
-func (m *Manager) WaitForProducerIDs() {
+// WaitForProducerIDs returns immediately if producer IDs are available. Otherwise, it waits for one
+// fetch, for at most timeout, and reports whether that has succeeded.
+func (m *Manager) WaitForProducerIDs(timeout time.Duration) bool {
 	p := &m.producers
 	p.mu.Lock()
-	if p.available == 0 {
-		p.startFetchLocked()
+	if p.available > 0 {
+		p.mu.Unlock()
+		return true
 	}
-	done := p.fetching
-	empty := p.available == 0
+	p.startFetchLocked()
+	done, before := p.fetching, p.fetched
 	p.mu.Unlock()
 
-	if empty && done != nil {
-		m.nodeCtx.Wait(producerIDFetchTimeout, done, m.nodeCtx.Stopping)
+	if done != nil {
+		m.nodeCtx.Wait(timeout, done, m.nodeCtx.Stopping)
 	}
+
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.fetched > before
 }
+
+// NextProducerID returns an unused producer ID, or false if none is available. It does not block.
+func (m *Manager) NextProducerID() (int64, bool) { return m.producers.next() }
