@@ -68,7 +68,7 @@ func CheckDisk(ctx context.Context, dir string) []Result {
 	sync := latencyResult("disk-sync", dir, latencies, maxMedianSyncLatency)
 	median := latencies[len(latencies)/2] // latencyResult has sorted them.
 	if median < minPlausibleSyncLatency {
-		sync.Result = "slow"
+		sync.Result = "unsupported"
 		sync.Measured += "; the storage appears to be in memory or to ignore fsync, so a power failure would " +
 			"lose acknowledged writes"
 	}

@@ -59,6 +59,9 @@ func TestDiskNamesUnsupportedFileSystem(t *testing.T) {
 		if isNamed != (name != "") {
 			t.Errorf("%s has the unsupported file system %q, but the results are %+v", dir, name, all)
 		}
+		if sync := all[0]; strings.Contains(sync.Measured, "in memory") && sync.Result != "unsupported" {
+			t.Errorf("%s: got %+v for an implausibly fast sync, want it to be unsupported", dir, sync)
+		}
 	}
 }
 
