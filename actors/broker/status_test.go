@@ -55,7 +55,7 @@ func TestStatusNamesEmptyDisks(t *testing.T) {
 	var findings []diagnosis.Finding
 	polltest.Until(t, "the status names both disks", func() bool {
 		findings = hooks.Node(brokers[0]).Health(t.Context()).Findings
-		return strings.Count(fmt.Sprint(findings), "is running with an empty data directory") == 2
+		return strings.Count(fmt.Sprint(findings), "is running with an empty or rolled-back data directory") == 2
 	})
 	text := fmt.Sprint(findings)
 	if findings[0].Code != diagnosis.QuorumLost || !strings.Contains(text, `--lost "2,3"`) ||

@@ -335,7 +335,7 @@ func (snap Snapshot) assessNode(n *metadata.Node, c *Cluster) Node {
 		})
 	case out.Incompatible: // reported by assessVersions
 	case snap.emptyDisks[n.ID]:
-		problem(NodeDown, "running with an empty data directory, so its replicas are unavailable")
+		problem(NodeDown, "running with an empty or rolled-back data directory, so its replicas are unavailable")
 	case !out.Up:
 		c.Problems = append(c.Problems, Problem{
 			Kind: NodeDown, Node: n.ID, MS: snap.Outages[n.ID].Duration.Milliseconds(),

@@ -282,7 +282,7 @@ func TestEmptyDisksExplainStalledElections(t *testing.T) {
 	electing := Condition{RaftGroup: raftGroup, Kind: Waiting, Phase: Electing}
 	s.Reports = map[metadata.NodeID]Report{1: {Node: 1, Conditions: []Condition{electing}}}
 	s.SetEmptyDisks(map[metadata.NodeID]bool{2: true, 3: true})
-	if f := s.Assess().Findings; len(f) != 1 || strings.Count(fmt.Sprint(f), "empty data directory") != 2 {
+	if f := s.Assess().Findings; len(f) != 1 || strings.Count(fmt.Sprint(f), "empty or rolled-back data directory") != 2 {
 		t.Errorf("got %+v, want one finding that names both disks", f)
 	}
 }

@@ -192,7 +192,7 @@ func recoverCommand(lost []int32) string {
 
 func (c Cluster) describeOutage(n Node) string {
 	if n.EmptyDisk {
-		return fmt.Sprintf("node %d is running with an empty data directory", n.ID)
+		return fmt.Sprintf("node %d is running with an empty or rolled-back data directory", n.ID)
 	}
 
 	text := fmt.Sprintf("node %d is disconnected from node %d", n.ID, c.Observer)
