@@ -353,6 +353,37 @@ func TestImportCreatesTopicThatRetainsRecords(t *testing.T) {
 	)
 }
 
+func TestImportRetainsRecordsThatAreAboutToExpire(t *testing.T) {
+	s := startRegistryShell(t)
+	export := func(retention, age time.Duration) string {
+		return fmt.Sprintf(`{"troupe_export":{"version":1,"partitions":1,"settings":`+
+			`{"cleanup.policy":"delete","retention.ms":"%d"}}}
+{"partition":0,"timestamp":%q,"value":"v"}
+{"troupe_export_end":{"records":1}}
+`, retention.Milliseconds(), time.Now().Add(-age).Format(time.RFC3339Nano))
+	}
+	const week = 7 * 24 * time.Hour
+	expiring := export(time.Hour, 55*time.Minute)
+
+	// 55 minutes of age and a day are 89,700,000 ms.
+	got := s.run(expiring, "topic", "import", "new")
+	if got.code != 0 || strings.Count(got.err, "using retention.ms=89") != 1 {
+		t.Errorf("got %+v, want one note about a retention of 25 hours", got)
+	}
+	s.checkCommands(
+		expect{line: "config describe topic new", out: "retention.ms 89"},
+		expect{line: "topic import recent", in: export(week, 5*24*time.Hour)},
+		expect{line: "config describe topic recent", out: "retention.ms 604800000"},
+
+		expect{line: "topic create hourly -p 1 --set retention.ms=1h"},
+		expect{line: "topic import hourly", in: expiring, err: "--set retention.ms=89", code: 1},
+		expect{line: "topic import hourly", in: export(time.Hour, 40*time.Minute), err: "1 record written"},
+		expect{line: "topic create weekly -p 1 --set retention.ms=7d"},
+		expect{line: "topic import weekly", in: export(week, week-50*time.Minute), err: "or soon", code: 1},
+		expect{line: "topic import weekly", in: export(week, week-2*time.Hour), err: "1 record written"},
+	)
+}
+
 func TestCopyPipelinePreservesCommittedRecords(t *testing.T) {
 	s := startRegistryShell(t)
 	s.mustRun("", "topic create t copy -p 4 --set retention.ms=-1")

@@ -53,8 +53,9 @@ func (o *importOptions) createTopic(
 
 	// The source may have compressed its records, or have changed its settings after it stored them.
 	// The second pass covers the retention that a changed cleanup.policy enables.
+	now := time.Now()
 	for range 2 {
-		for _, c := range o.findConflicts(e, target.settings, time.Now()) {
+		for _, c := range o.findConflicts(e, target.settings, now, minImportRetentionMS) {
 			target.settings[c.name], configs[c.name] = c.required, &c.required
 			s.Notef("using %s=%s, because %s", c.name, c.required, c.reason)
 		}
@@ -96,7 +97,9 @@ func (o *importOptions) checkTopic(ctx context.Context, s *cli.Session, target t
 			errors.New("the topic already has records: import into a new topic, or use --append"))
 	}
 
-	for _, c := range o.findConflicts(e, target.settings, time.Now()) {
+	// The margin is smaller than for a new topic, so that short retentions accept recent records.
+	marginMS := min(retentionLimit(target.settings, "retention.ms")/10, time.Hour.Milliseconds())
+	for _, c := range o.findConflicts(e, target.settings, time.Now(), marginMS) {
 		problems = append(problems, fmt.Errorf("%s: run `troupe topic alter %s --set %s=%s`",
 			c.reason, shell.Quote(target.name), c.name, c.required))
 	}
@@ -109,13 +112,13 @@ func (o *importOptions) checkTopic(ctx context.Context, s *cli.Session, target t
 // settingConflict is a topic setting that would reject, change or delete exported records.
 type settingConflict struct{ name, required, reason string }
 
-// minImportRetentionMS is the minimum time for which a topic retains imported records that the
-// source's retention.ms has already expired.
+// minImportRetentionMS is the minimum time for which a new topic retains the imported records.
 const minImportRetentionMS = 24 * 60 * 60 * 1000
 
-// findConflicts returns the conflicts among settings, which may be incomplete.
+// findConflicts returns the conflicts among settings, which may be incomplete. The topic must
+// retain the oldest record for marginMS after now.
 func (o *importOptions) findConflicts(
-	e *exportSummary, settings map[string]string, now time.Time,
+	e *exportSummary, settings map[string]string, now time.Time, marginMS int64,
 ) (all []settingConflict) {
 	add := func(name string, required any, reason string) {
 		all = append(all, settingConflict{name: name, required: fmt.Sprint(required), reason: reason})
@@ -159,21 +162,22 @@ func (o *importOptions) findConflicts(
 		add("message.timestamp.after.max.ms", leadMS, "the topic would reject the newest timestamp")
 	}
 
-	if reason := e.retentionConflict(retentionLimit(settings, "retention.ms"), ageMS); reason != "" {
+	if reason := e.retentionConflict(retentionLimit(settings, "retention.ms"), ageMS+marginMS); reason != "" {
 		add("retention.ms", e.requiredRetention(ageMS), reason)
 	}
 	return all
 }
 
-// retentionConflict returns why a topic with retentionMS cannot preserve the records, or "". ageMS
-// is the age of the oldest record. An unknown retention of the source counts as unlimited.
-func (e *exportSummary) retentionConflict(retentionMS, ageMS int64) string {
+// retentionConflict returns why a topic with retentionMS cannot preserve the records, or "". The
+// oldest record must reach the age minAgeMS. An unknown source retention counts as unlimited.
+func (e *exportSummary) retentionConflict(retentionMS, minAgeMS int64) string {
 	switch {
-	case retentionMS < ageMS:
-		return "the topic would delete the oldest records immediately"
+	case e.trailer.Records == 0:
+	case retentionMS < minAgeMS:
+		return "the topic would delete the oldest records immediately or soon"
 	case retentionMS < e.maxDelayMS:
 		return "the topic would reject a record that is delayed beyond its retention"
-	case retentionMS < retentionLimit(e.header.Settings, "retention.ms") && e.trailer.Records > 0:
+	case retentionMS < retentionLimit(e.header.Settings, "retention.ms"):
 		return "the topic could delete records earlier than the source"
 	}
 	return ""
@@ -186,7 +190,7 @@ func (e *exportSummary) requiredRetention(ageMS int64) int64 {
 		return -1 // unlimited
 	}
 
-	if ageMS > required { // The retention period starts again with the import.
+	if ageMS+minImportRetentionMS > required { // The retention period starts again with the import.
 		required = ageMS + max(required, minImportRetentionMS)
 	}
 	return max(required, e.maxDelayMS)
