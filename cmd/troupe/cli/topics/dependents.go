@@ -47,12 +47,9 @@ func addUnread(
 		return err
 	}
 
-	var groups []*adminclient.Group
-	for _, name := range listed.Groups() {
-		groups = append(groups, &adminclient.Group{Name: name})
-	}
-	s.Admin.DescribeAnyGroups(ctx, groups...)
-	err = cmp.Or(err, s.Admin.LoadCommitted(ctx, groups...))
+	// The losses add the partitions that a group has never committed, as in `group list`.
+	groups := s.Admin.DescribeNamedGroups(ctx, listed.Groups()...)
+	err = cmp.Or(err, s.Admin.LoadCommittedAndLosses(ctx, groups...))
 
 	lags := make([][]adminclient.PartitionLag, len(groups))
 	for i, g := range groups {
