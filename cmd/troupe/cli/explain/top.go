@@ -81,8 +81,14 @@ func runTop(t *cli.Tool, c *cobra.Command, w *topOptions) error {
 			break
 		}
 
+		isReportDue := n > 0 && n%samplesPerReport == 0
+		if isReportDue {
+			byTopic, _ := s.Admin.Traffic(ctx, traffic.Query{By: traffic.ByTopic}) // addClients reports a failure.
+			now.traffic = byTopic.EntriesByTopic()
+		}
+
 		report := meters.observe(now, w.rows)
-		if n > 0 && n%samplesPerReport == 0 {
+		if isReportDue {
 			report.addClients(ctx, s, w)
 			err = printReport(s, report)
 			if now.lagErr != nil {
@@ -112,6 +118,8 @@ type sample struct {
 	ends   kadm.ListedOffsets // omits the partitions without a reachable leader
 	groups map[string][]adminclient.PartitionLag
 	lagErr error // why the lag of some groups is unknown
+
+	traffic map[string][]traffic.Entry // at most one per topic; nil unless the sample is printed
 }
 
 func takeSample(ctx context.Context, s *cli.Session) (now sample, err error) {
@@ -203,6 +211,11 @@ func (m *offsetMeters) observe(now sample, rows int) topReport {
 			row.produced = rate.Sum(row.produced, m.measure(offsetKey{topic: topic, partition: p}, now.at, o.Offset))
 		}
 		row.ProducedPerSecond = cli.RoundRate(row.produced)
+
+		// A throttled producer can pause for longer than the meters have observed the topic.
+		if seen := now.traffic[topic]; row.produced == 0 && len(seen) > 0 && seen[0].Rate.RecordsIn > 0 {
+			row.ProducedPerSecond, row.produced = nil, seen[0].Rate.RecordsIn
+		}
 		report.Topics = append(report.Topics, row)
 	}
 

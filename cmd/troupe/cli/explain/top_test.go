@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/troupe-mq/troupe/actors/client/adminclient"
+	"github.com/troupe-mq/troupe/actors/monitoring/traffic"
 	"github.com/troupe-mq/troupe/protocol/lag"
 )
 
@@ -68,4 +69,20 @@ func TestTopLagExcludesDeletedRecords(t *testing.T) {
 	trimmed := backlogSample(0)
 	trimmed.groups["g"][0].Lag.Start = 9990
 	checkRow(t, new(offsetMeters).observe(trimmed, 1).Groups[0].Lag, "10")
+}
+
+// Both log ends stand still, but the nodes know that b has a throttled producer and a only a reader.
+func TestTopDoesNotShowThrottledTopicAsIdle(t *testing.T) {
+	var meters offsetMeters
+	now := backlogSample(0)
+	meters.observe(now, 2)
+
+	now.at = now.at.Add(20 * time.Second)
+	now.traffic = map[string][]traffic.Entry{
+		"a": {{Rate: traffic.Counts[float64]{RecordsOut: 50}}},
+		"b": {{Rate: traffic.Counts[float64]{RecordsIn: 20}}},
+	}
+	checkRow(t, meters.observe(now, 2).Topics,
+		`[{"topic":"b","produced_per_second":null,"partitions":1,"leaderless":0},`+
+			`{"topic":"a","produced_per_second":0,"partitions":1,"leaderless":0}]`)
 }
