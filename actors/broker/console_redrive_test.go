@@ -215,8 +215,10 @@ func TestRedriveExcludesOtherRequests(t *testing.T) {
 			t.Error(err)
 		}
 	})
-	if !errors.Is(err, kerr.UnknownMemberID) || out.Written != 1 {
-		t.Errorf("without its membership: got %d records and error %v, want 1 and UNKNOWN_MEMBER_ID", out.Written, err)
+
+	// The CLI and the console would replace the message with that of a wrapped Kafka error.
+	if !errors.Is(err, redrive.ErrLockExpired) || errors.As(err, new(*kerr.Error)) || out.Written != 1 {
+		t.Errorf("without its membership: got %d records and error %v, want 1 and ErrLockExpired", out.Written, err)
 	}
 
 	// Each request releases the group.

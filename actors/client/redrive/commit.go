@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"maps"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
 	"github.com/troupe-mq/troupe/actors/client/adminclient"
 	"github.com/troupe-mq/troupe/actors/sharepartition/deadletter"
 )
@@ -14,6 +16,11 @@ import (
 // ErrAlreadyRunning reports that another request is redriving the records of the group.
 var ErrAlreadyRunning = fmt.Errorf("a redrive is already running for this group: wait until it ends, or for %s "+
 	"after it has crashed", adminclient.LockSessionTimeout)
+
+// ErrLockExpired reports that a request has lost its exclusive membership of the redrive group.
+var ErrLockExpired = fmt.Errorf("this redrive has lost its lock, which expires after %s without contact, and "+
+	"another redrive may have taken over: deduplicate these records by their %s header",
+	adminclient.LockSessionTimeout, deadletter.HeaderRedriven)
 
 // loadProgress excludes other requests that write, and fetches the progress of earlier requests.
 func (e *execution) loadProgress(ctx context.Context) error {
@@ -127,6 +134,9 @@ func (e *execution) commitOffsets(ctx context.Context) error {
 
 	results, err := e.lock.CommitOffsets(ctx, changes)
 	if err := cmp.Or(err, results.Error()); err != nil {
+		if errors.Is(err, kerr.UnknownMemberID) {
+			err = ErrLockExpired // The usual remedy for this code, to stop the consumers, does not apply.
+		}
 		return e.onProgressError(fmt.Errorf("republished %d records but failed to commit redrive progress: %w",
 			e.out.Written-e.writtenAtCommit, err))
 	}
