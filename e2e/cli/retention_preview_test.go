@@ -39,6 +39,16 @@ func TestRetentionPreview(t *testing.T) {
 	})
 }
 
+func TestRetentionPreviewNamesMissingPermission(t *testing.T) {
+	s := startWithAuthorizer(t)
+	const alter = "topic alter orders --set retention.ms=1h --dry-run"
+	s.mustRun("", "acl create --allow ANONYMOUS --operation alter_configs --topic orders")
+	s.checkCommands(expect{line: alter, err: "1 of 1 partitions: the count requires Describe on the topic"})
+
+	s.mustRun("", "acl create --allow ANONYMOUS --operation describe --topic orders")
+	s.checkCommands(expect{line: alter, err: "currently 0 of 2 offsets"})
+}
+
 var retentionCount = regexp.MustCompile(`Retention permanently .*: currently (up to )?(\d+) of (\d+) offsets`)
 
 // previewedTopic is a topic whose change announced the deletion of some offsets.

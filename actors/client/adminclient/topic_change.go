@@ -99,8 +99,11 @@ func (cl Client) CountCleanup(ctx context.Context, all ...*TopicChange) {
 
 	for _, shard := range cl.Raw.RequestSharded(ctx, request) {
 		response, ok := shard.Resp.(*kmsg.ListOffsetsResponse)
-		if shard.Err != nil || !ok {
-			continue // Its partitions remain uncounted.
+		if shard.Err != nil || !ok { // Its partitions remain uncounted.
+			for _, t := range shard.Req.(*kmsg.ListOffsetsRequest).Topics {
+				byTopic[t.Topic].countErr = cmp.Or(byTopic[t.Topic].countErr, shard.Err)
+			}
+			continue
 		}
 		for _, t := range response.Topics {
 			if change := byTopic[t.Topic]; change != nil {
@@ -134,8 +137,11 @@ func (c *TopicChange) DescribeCleanup(format func(int64) string) (lines []string
 
 	describe := func(offsets int64, isUpperBound bool) string {
 		if missing := c.Plan.Partitions - c.counted; missing > 0 {
-			return fmt.Sprintf(". They cannot be counted in %d of %d partitions: %v",
-				missing, c.Plan.Partitions, cmp.Or(c.countErr, errNoResult))
+			reason := cmp.Or(c.countErr, errNoResult).Error()
+			if errors.Is(c.countErr, kerr.TopicAuthorizationFailed) { // The validation has checked AlterConfigs.
+				reason = "the count requires Describe on the topic"
+			}
+			return fmt.Sprintf(". They cannot be counted in %d of %d partitions: %s", missing, c.Plan.Partitions, reason)
 		}
 
 		count := format(offsets)
