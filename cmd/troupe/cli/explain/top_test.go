@@ -71,7 +71,7 @@ func TestTopLagExcludesDeletedRecords(t *testing.T) {
 	checkRow(t, new(offsetMeters).observe(trimmed, 1).Groups[0].Lag, "10")
 }
 
-// Both log ends stand still, but the nodes know that b has a throttled producer and a only a reader.
+// Neither log grows, but the nodes report a throttled producer for b, and only a reader for a.
 func TestTopDoesNotShowThrottledTopicAsIdle(t *testing.T) {
 	var meters offsetMeters
 	now := backlogSample(0)
