@@ -56,7 +56,7 @@ var uncheckedLookupAllowlist = map[string]string{
 // transactionsFieldAllowlist lists the files that may access transactionsField, with the reason.
 var transactionsFieldAllowlist = map[string]string{
 	"txn_add_partitions.go": "already authorized on the transactional ID or the cluster resource",
-	"txn_coordinator.go":    "only waits for producer IDs",
+	"txn_coordinator.go":    "only allocates producer IDs",
 }
 
 // Handlers must access topics, groups and transactions through lookups that check ACLs (ADR 24).

@@ -25,6 +25,26 @@ type Transactions interface {
 	NextProducerID() (int64, bool)
 }
 
+// producerIDTimeout limits the wait for a block of producer IDs.
+const producerIDTimeout = 10 * time.Second
+
+// allocateProducerID returns an unused producer ID. An unhealthy node may be unable to reserve a
+// block, so it waits only until disconnectIfUnhealthy can send the client to another node.
+func (c *Call) allocateProducerID() (int64, bool) {
+	timeout := producerIDTimeout
+	if !c.Cluster.Health().Local().Serving() {
+		timeout = minDisconnectAge
+	}
+
+	// Another attempt follows only if other clients have used up a whole block.
+	for c.transactions.WaitForProducerIDs(timeout) {
+		if id, ok := c.transactions.NextProducerID(); ok {
+			return id, true
+		}
+	}
+	return 0, false
+}
+
 // initTransactionalProducer handles InitProducerID for a transactional ID, fencing any previous
 // producer.
 func (c *Call) initTransactionalProducer(request *kmsg.InitProducerIDRequest) {

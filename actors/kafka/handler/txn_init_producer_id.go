@@ -1,8 +1,6 @@
 package handler
 
 import (
-	"time"
-
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -47,24 +45,4 @@ func (c *Call) authorizeIdempotentProducer() *protocol.Error {
 		return c.AuthorizeCluster(authz.IdempotentWrite)
 	}
 	return nil
-}
-
-// producerIDTimeout limits the wait for a block of producer IDs.
-const producerIDTimeout = 10 * time.Second
-
-// allocateProducerID returns an unused producer ID. An unhealthy node may be unable to reserve a
-// block, so it waits only until disconnectIfUnhealthy can send the client to another node.
-func (c *Call) allocateProducerID() (int64, bool) {
-	timeout := producerIDTimeout
-	if !c.Cluster.Health().Local().Serving() {
-		timeout = minDisconnectAge
-	}
-
-	// Another attempt follows only if other clients have used up a whole block.
-	for c.transactions.WaitForProducerIDs(timeout) {
-		if id, ok := c.transactions.NextProducerID(); ok {
-			return id, true
-		}
-	}
-	return 0, false
 }
