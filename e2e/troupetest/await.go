@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -45,6 +46,23 @@ func (c *Cluster) pollUntil(description string, check func(context.Context, *kad
 		case <-time.After(pollInterval):
 		}
 	}
+}
+
+// awaitStartupImpairments waits until no broker regards a broker as impaired by its slow start.
+// Placement avoids such a broker, so the first topics would be skewed on a busy machine.
+func (c *Cluster) awaitStartupImpairments() {
+	c.t.Helper()
+	c.pollUntil("the brokers to see each other as started", func(context.Context, *kadm.Client) error {
+		for _, n := range c.nodes {
+			for id, status := range hooks.Node(n.broker).HealthView().Nodes {
+				// Unlike RejectsAllClients, the cause also covers the local broker.
+				if strings.Contains(status.Cause, "rejects all clients") {
+					return fmt.Errorf("node %d regards node %d as impaired: %s", n.id, id, status.Cause)
+				}
+			}
+		}
+		return nil
+	})
 }
 
 // AwaitCaughtUp waits until every running broker has stored and applied the acknowledged metadata

@@ -83,6 +83,7 @@ func Start(t testing.TB, opts ...Option) *Cluster {
 
 	// A broker is ready after its own registration, so it may not know the later ones yet.
 	c.AwaitCaughtUp()
+	c.awaitStartupImpairments()
 
 	for _, topic := range c.options.topics {
 		c.CreateTopic(topic.name, topic.partitions)
