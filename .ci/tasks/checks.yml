@@ -47,19 +47,31 @@ tasks:
     cmds:
       - CGO_ENABLED=1 go test -race -vet=off ./actors ./actors/groupcommit ./actors/replica ./actors/transport
 
-  # The nightly sim:mutants and test:latency run the skipped simulations, which take the most CPU time.
+  # The tests in NIGHTLY take the most CPU time. The nightly sim:mutants and test:latency run them.
   test:long:
     summary: Run the long tests and the disk and network fault tests (requires root)
     deps: ['require:root', binary]
     env:
       E2E_BIN: '{{.ROOT_DIR}}/bin/troupe'
       TROUPETEST_CHECK_LEAKS: '1' # check every in-process cluster for leaked resources
+    vars:
+      NIGHTLY:
+        - TestAdmissionUnderAttack
+        - TestFailoverAboveTransactionalIDLimit
+        - TestHealthScenario
+        - TestLivenessDuringEveryFaultType
+        - TestMutantsAreDetected
+        - TestOperations
+        - TestProducerCrowdScenario
+        - TestTransactionalIDMemoryBounded
+        - TestTransactionPartitionLimit
+        - TestWriteGapDuringPlannedOperations
+        - TestWriteGapDuringReassignment
     cmds:
       - .ci/select-tests long > .task/long-tests.txt
       - >-
         go test -tags long,root -count=1 -vet=off -p 2 -parallel 4 -timeout 40m
-        -skip 'TestMutantsAreDetected|TestLivenessDuringEveryFaultType|TestProducerCrowdScenario'
-        $(cat .task/long-tests.txt)
+        -skip '^({{join "|" .NIGHTLY}})$' $(cat .task/long-tests.txt)
 
   # The Rust example takes minutes to compile, so only e2e:clients runs it.
   e2e:examples:
