@@ -120,7 +120,8 @@ func diskWipeFault(n metadata.NodeID) Fault {
 // unless it already has.
 func (sim *simulation) declareDiskLost(m *world.Machine) {
 	p := sim.mostCurrentPeer(m)
-	if p == nil {
+	if p == nil { // The other nodes are still starting.
+		sim.After(time.Second, func() { sim.declareDiskLost(m) })
 		return
 	}
 
