@@ -212,6 +212,7 @@ func (v *staleVolume) keepOneSide(kept, discarded []*world.Machine) {
 	v.Diverged = false
 	v.wait(10 * time.Second)
 
+	image := kept[0].Process.Node.Image()
 	var lost []metadata.NodeID
 	for _, m := range discarded {
 		lost = append(lost, m.ID)
@@ -233,9 +234,11 @@ func (v *staleVolume) keepOneSide(kept, discarded []*world.Machine) {
 	})
 
 	for _, m := range discarded {
-		// Both histories can have assigned the same replica ID. The kept replica has lost no state.
-		for _, k := range kept {
-			for _, s := range k.Disk.Store.Backup().States() {
+		// The kept history can assign an ID that only the discarded history has given to this node.
+		// That replica has lost no state.
+		for _, s := range m.Disk.Store.Backup().States() {
+			isThisReplica := func(r metadata.Replica) bool { return r.ID == s.Replica && r.Node == m.ID }
+			if p := image.RaftGroup(s.RaftGroup); p == nil || !slices.ContainsFunc(p.Members(), isThisReplica) {
 				m.Disk.Store.LoseReplica(s.Replica)
 			}
 		}
