@@ -205,6 +205,7 @@ func createdConfigs(c Cluster, n *topicadmin.NewTopic) []kmsg.CreateTopicsRespon
 		out := kmsg.NewCreateTopicsResponseTopicConfig()
 		out.Name = d.Name
 		out.Value = &value
+		out.ReadOnly = d.ReadOnly
 		out.Source = int8(source)
 		all = append(all, out)
 	}

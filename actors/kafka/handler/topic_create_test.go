@@ -3,6 +3,7 @@ package handler
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -11,6 +12,7 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/topicadmin"
 	"github.com/troupe-mq/troupe/protocol"
+	"github.com/troupe-mq/troupe/protocol/configdef"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
@@ -165,5 +167,19 @@ func TestCreateTopicsAppliesInternalDefaults(t *testing.T) {
 	got := callHandler[*kmsg.CreateTopicsResponse](t, c, createTopics, r).Topics[0]
 	if got.ErrorCode != 0 || got.NumPartitions != 50 {
 		t.Errorf("got error code %d and %d partitions, want 0 and 50", got.ErrorCode, got.NumPartitions)
+	}
+}
+
+func TestCreateTopicsMarksReadOnlySettingsLikeDescribeConfigs(t *testing.T) {
+	c := &limitedCluster{newFakeCluster(t, 3), 1000}
+	c.mustSubmit(t, metadata.Command{UpdateFeatures: &metadata.UpdateFeatures{
+		Updates: []metadata.FeatureUpdate{{Name: metadata.ClusterVersion, Level: metadata.LevelDeletionProtection}},
+	}})
+	got := callHandler[*kmsg.CreateTopicsResponse](t, c, createTopics, createTopicsRequest([]string{"new"}, 1, 1))
+
+	readOnly := slices.DeleteFunc(got.Topics[0].Configs,
+		func(c kmsg.CreateTopicsResponseTopicConfig) bool { return !c.ReadOnly })
+	if len(readOnly) != 1 || readOnly[0].Name != configdef.DeletionProtection {
+		t.Errorf("got the read-only settings %+v, want only the protection", readOnly)
 	}
 }
