@@ -81,3 +81,14 @@ func TestPlansNameTheirCluster(t *testing.T) {
 		}
 	}
 }
+
+func TestTokenExpireFailsIfTokensMayBeHidden(t *testing.T) {
+	b, _ := startSecureBroker(t, "")
+	as := " -X security.protocol=SASL_SSL -X sasl.mechanism=PLAIN -X enable.ssl.certificate.verification=false" +
+		" -X brokers=" + b.Addresses().Kafka[1].Advertised + " -X pass=secret -X user="
+	checkLine(t, "acl create --allow guest --operation alter,describe --cluster"+as+"root", "")
+	checkLine(t, "token create --owner bob"+as+"root", "")
+
+	checkLine(t, "token expire --owner bob --yes"+as+"guest", "found no token")
+	checkLine(t, "token expire --owner nobody --yes"+as+"root", "")
+}

@@ -64,7 +64,7 @@ func testTokensOfOtherUsers(s shell) {
 		expect{line: "token list", out: "User:frank User:alice"},
 		expect{line: "user delete frank --yes", out: "frank deleted"},
 		expect{line: "token expire", err: "--owner", code: 2},
-		expect{line: "token expire --owner frank --yes", err: "found no token", code: 1},
+		expect{line: "token expire --owner frank --yes --format json", out: "[]", err: "found no token"},
 		expect{line: "token expire --owner robot", out: "would be expired", err: "rerun with --yes", code: 1},
 		expect{line: "token expire --owner robot --yes", out: "expired"},
 		expect{line: "token list --format json", out: "[]"},

@@ -83,7 +83,8 @@ func TestTokenEventsNameTokenAndOwner(t *testing.T) {
 		{metadata.AlterTokens{Delete: []string{"old"}}, "token old of User:bob"},
 	} {
 		change := describeCommand(image, metadata.Command{AlterTokens: &tc.command})[0]
-		if len(change.resources) != 1 || change.resources[0].Name != tc.want || !slices.Contains(change.attrs, any(tc.want)) {
+		isAudited := len(change.resources) == 1 && change.resources[0].Name == tc.want
+		if !isAudited || !slices.Contains(change.attrs, any(tc.want)) {
 			t.Errorf("got resources %v and attributes %v, want both to name %q", change.resources, change.attrs, tc.want)
 		}
 	}

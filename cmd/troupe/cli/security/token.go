@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
 )
@@ -225,8 +226,12 @@ func tokenExpireCommand(t *cli.Tool) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if len(results) == 0 { // Brokers omit the tokens that the caller may not describe.
-				return cli.Failf("found no token to expire: check the name, and that you have describe_tokens on that user")
+			if len(results) == 0 {
+				const message = "found no token to expire: check the name, and that you have describe_tokens on that user"
+				if !mayBeSuperUser(ctx, s) { // Brokers omit the tokens that the caller may not describe.
+					return cli.Failf(message)
+				}
+				s.Notef(message)
 			}
 			return s.PrintOutcome(a, results...)
 		}),
@@ -235,6 +240,14 @@ func tokenExpireCommand(t *cli.Tool) *cobra.Command {
 	addPrincipalsFlag(c.Flags(), &owners, "owner", "expire all tokens that these users own or created")
 	a.AddFlags(c)
 	return c
+}
+
+// mayBeSuperUser reports whether the caller has ClusterAction, which only brokers otherwise need.
+func mayBeSuperUser(ctx context.Context, s *cli.Session) bool {
+	request := kmsg.NewPtrDescribeClusterRequest()
+	request.IncludeClusterAuthorizedOperations = true
+	cluster, err := request.RequestWith(ctx, s.Admin.Raw)
+	return err == nil && cluster.ClusterAuthorizedOperations&(1<<kmsg.ACLOperationClusterAction) != 0
 }
 
 // expireToken expires a token unless only a plan is requested, and returns the result text.

@@ -314,8 +314,8 @@ var definitions = map[string]func(name string) *configdef.Setting{
 	"client-metrics": configdef.ClientMetrics,
 }
 
-// checkUnsetNames rejects a setting that neither Troupe nor any of the resources has. Brokers accept
-// the removal of any name.
+// checkUnsetNames rejects a setting that neither Troupe nor any of the resources has. Brokers
+// accept the removal of any name.
 func checkUnsetNames(ctx context.Context, s *cli.Session, kind string, names, unset []string) error {
 	lookup, known := definitions[kind]
 	if !known {
