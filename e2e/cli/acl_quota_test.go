@@ -86,7 +86,7 @@ func testACLsAndQuotas(s shell) {
 	s.checkCommands(
 		expect{line: "acl delete --allow alice --yes", out: "User:alice"},
 		expect{line: "acl list --allow alice", out: "PERMISSION"},
-		expect{line: "acl delete --allow alice --yes", err: "no ACL matches"},
+		expect{line: "acl delete --allow nobody --yes", err: "no ACL matches"},
 		expect{line: "acl rm --yes", out: "User:bob"},
 		expect{line: "acl list --format json", out: "[]"},
 		expect{
@@ -149,8 +149,7 @@ func testACLsAndQuotas(s shell) {
 		expect{line: "quota list", out: "ENTITY QUOTAS user=alice producer_byte_rate=1048576"},
 		expect{line: "quota alter --user alice --set producer_byte_rate=fast", err: "must be a number", code: 2},
 		expect{line: "quota alter --set producer_byte_rate=1", err: "specify an entity", code: 2},
-		expect{line: "quota alter --user alice --unset producer_rate", err: "has no such quota", code: 1},
-		expect{line: "quota alter --user User:alice --unset producer_byte_rate", err: "has no such quota", code: 1},
+		expect{line: "quota alter --user alice --unset producer_rate", err: "unknown quota", code: 2},
 		expect{line: "quota alter --user alice --unset producer_byte_rate", out: "user=alice altered"},
 		expect{
 			line: "kafka-configs --alter --entity-type users --entity-name bob --add-config SCRAM-SHA-256=[iterations=8192,password=x]",

@@ -10,6 +10,7 @@ package quota
 import (
 	"math"
 	"net/netip"
+	"slices"
 
 	"github.com/troupe-mq/troupe/actors/security/preauth"
 	"github.com/troupe-mq/troupe/protocol"
@@ -36,6 +37,9 @@ var kindNames = [numKinds]string{
 
 // String returns Kafka's name of the quota.
 func (k Kind) String() string { return kindNames[k] }
+
+// IsKind reports whether name is Kafka's name of a quota.
+func IsKind(name string) bool { return slices.Contains(kindNames[:], name) }
 
 // Client identifies the subject of a quota by principal name and client ID, which may be empty.
 type Client struct {

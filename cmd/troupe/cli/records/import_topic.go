@@ -172,7 +172,7 @@ func (o *importOptions) findConflicts(
 // oldest record must reach the age minAgeMS. An unknown source retention counts as unlimited.
 func (e *exportSummary) retentionConflict(retentionMS, minAgeMS int64) string {
 	switch {
-	case e.trailer.Records == 0:
+	case e.trailer.Records == 0: // Any retention suffices.
 	case retentionMS < minAgeMS:
 		return "the topic would delete the oldest records immediately or soon"
 	case retentionMS < e.maxDelayMS:

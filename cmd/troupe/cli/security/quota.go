@@ -3,7 +3,6 @@ package security
 import (
 	"cmp"
 	"context"
-	"slices"
 	"strconv"
 	"strings"
 
@@ -11,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	kafkaquota "github.com/troupe-mq/troupe/actors/kafka/quota"
 	"github.com/troupe-mq/troupe/actors/security/rulecheck"
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
 	"github.com/troupe-mq/troupe/cmd/troupe/cli/topics"
@@ -52,33 +52,6 @@ func (e *entityFlags) components() (all []kadm.ClientQuotaEntityComponent) {
 	return all
 }
 
-// filter returns the filter that matches the entity's components.
-func (e *entityFlags) filter() (all []kadm.DescribeClientQuotaComponent) {
-	for _, p := range e.components() {
-		f := kadm.DescribeClientQuotaComponent{Type: p.Type, MatchName: p.Name, MatchType: kmsg.QuotasMatchTypeExact}
-		if p.Name == nil {
-			f.MatchType = kmsg.QuotasMatchTypeDefault
-		}
-		all = append(all, f)
-	}
-	return all
-}
-
-// checkRemoval returns an error if the entity has none of the named quotas. Brokers accept the
-// removal of any name from any entity.
-func (e *entityFlags) checkRemoval(ctx context.Context, s *cli.Session, names []string) error {
-	entities, err := s.Admin.DescribeClientQuotas(ctx, true, e.filter())
-	if err != nil {
-		return err
-	}
-
-	isNamed := func(v kadm.ClientQuotaValue) bool { return slices.Contains(names, v.Key) }
-	if len(entities) == 0 || !slices.ContainsFunc(entities[0].Values, isNamed) {
-		return cli.Failf("%s has no such quota: run `troupe quota list`", cli.Sanitize(entityName(e.components())))
-	}
-	return nil
-}
-
 type quotaRow struct {
 	Entity string   `json:"entity"`
 	Quotas []string `json:"quotas"`
@@ -101,7 +74,18 @@ func quotaListCommand(t *cli.Tool) *cobra.Command {
 	c := &cobra.Command{
 		Use: "list", Aliases: []string{"ls", "describe"}, Short: "List client quotas", Args: cobra.NoArgs,
 		RunE: t.WithSession(func(ctx context.Context, s *cli.Session, _ []string) error {
-			all, err := s.Admin.DescribeClientQuotas(ctx, false, e.filter())
+			var filter []kadm.DescribeClientQuotaComponent
+			for _, p := range e.components() {
+				f := kadm.DescribeClientQuotaComponent{
+					Type: p.Type, MatchName: p.Name, MatchType: kmsg.QuotasMatchTypeExact,
+				}
+				if p.Name == nil {
+					f.MatchType = kmsg.QuotasMatchTypeDefault
+				}
+				filter = append(filter, f)
+			}
+
+			all, err := s.Admin.DescribeClientQuotas(ctx, false, filter)
 			if err != nil {
 				return err
 			}
@@ -143,6 +127,9 @@ func quotaAlterCommand(t *cli.Tool) *cobra.Command {
 
 			for _, c := range changes {
 				op := kadm.AlterClientQuotaOp{Key: c.Name, Remove: c.Value == nil}
+				if op.Remove && !kafkaquota.IsKind(op.Key) { // Brokers accept the removal of any name.
+					return cli.Usagef("--unset: unknown quota %q", op.Key)
+				}
 				if c.Value != nil {
 					if op.Value, err = strconv.ParseFloat(*c.Value, 64); err != nil {
 						return cli.Usagef("%s must be a number, got %q", c.Name, *c.Value)
@@ -153,11 +140,6 @@ func quotaAlterCommand(t *cli.Tool) *cobra.Command {
 
 			if err := rulecheck.Quota(entry); err != nil {
 				return cli.UsageError(err)
-			}
-			if len(f.Set) == 0 {
-				if err := e.checkRemoval(ctx, s, f.Unset); err != nil {
-					return err
-				}
 			}
 
 			alter := s.Admin.AlterClientQuotas

@@ -226,9 +226,12 @@ func tokenExpireCommand(t *cli.Tool) *cobra.Command {
 			if err != nil {
 				return err
 			}
+
+			// Brokers omit the tokens that the caller may not describe, so an empty list proves
+			// that there are none only for a super user.
 			if len(results) == 0 {
 				const message = "found no token to expire: check the name, and that you have describe_tokens on that user"
-				if !mayBeSuperUser(ctx, s) { // Brokers omit the tokens that the caller may not describe.
+				if !mayBeSuperUser(ctx, s) {
 					return cli.Failf(message)
 				}
 				s.Notef(message)
@@ -242,7 +245,8 @@ func tokenExpireCommand(t *cli.Tool) *cobra.Command {
 	return c
 }
 
-// mayBeSuperUser reports whether the caller has ClusterAction, which only brokers otherwise need.
+// mayBeSuperUser reports whether the caller has ClusterAction. No Kafka API identifies a super
+// user, but ordinary users do not need that permission.
 func mayBeSuperUser(ctx context.Context, s *cli.Session) bool {
 	request := kmsg.NewPtrDescribeClusterRequest()
 	request.IncludeClusterAuthorizedOperations = true
