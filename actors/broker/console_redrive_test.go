@@ -220,6 +220,9 @@ func TestRedriveExcludesOtherRequests(t *testing.T) {
 	if !errors.Is(err, redrive.ErrLockExpired) || errors.As(err, new(*kerr.Error)) || out.Written != 1 {
 		t.Errorf("without its membership: got %d records and error %v, want 1 and ErrLockExpired", out.Written, err)
 	}
+	if len(out.Failures) != 0 {
+		t.Errorf("the failed commit is attributed to a record: %v", out.Failures)
+	}
 
 	// Each request releases the group.
 	for _, want := range []int64{n, 0} {

@@ -47,7 +47,7 @@ type execution struct {
 	runStart        int64
 	tracksProgress  bool  // false if the progress is unavailable or does not apply
 	writtenAtCommit int64 // Result.Written at the last commit
-	commitFailed    bool  // stops all further writes
+	commitErr       error // of a periodic commit; stops all further writes
 }
 
 // Run executes o. The result is valid even with an error, which reports a failure of the entire
@@ -81,13 +81,13 @@ func (c Client) Run(ctx context.Context, o Request, onProgress func(Result)) (Re
 	}
 
 	// A commit failure takes precedence over cancellation.
-	err = cmp.Or(r.commitOffsets(ctx), err)
+	err = cmp.Or(r.commitOffsets(ctx), r.commitErr, err)
 	return r.snapshotResult(), err
 }
 
 func (e *execution) shouldStop() bool {
 	reachedLimit := e.MaxRecords > 0 && e.processed >= e.MaxRecords
-	return e.commitFailed || reachedLimit
+	return e.commitErr != nil || reachedLimit
 }
 
 func (e *execution) hasFailed(partition int32) bool {

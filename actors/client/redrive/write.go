@@ -92,11 +92,11 @@ func (e *execution) waitForRateLimit(ctx context.Context) error {
 }
 
 // flush writes the buffered records, which all precede before, and periodically commits progress.
-// It returns false if the partition has failed.
+// It returns false if the partition or a commit has failed.
 func (e *execution) flush(ctx context.Context, before Position) bool {
 	buffered := e.buffered
 	e.buffered = nil
-	if e.hasFailed(before.Partition) {
+	if e.commitErr != nil || e.hasFailed(before.Partition) {
 		return false
 	}
 
@@ -121,12 +121,8 @@ func (e *execution) flush(ctx context.Context, before Position) bool {
 		return true
 	}
 
-	err := e.commitOffsets(ctx)
-	e.commitFailed = err != nil
-	if e.commitFailed {
-		e.out.Failures = append(e.out.Failures, Failure{Position: before, Err: err})
-	}
-	return err == nil
+	e.commitErr = e.commitOffsets(ctx)
+	return e.commitErr == nil
 }
 
 // produceWithRetry writes the records and returns the first failure, or nil. It retries rejected
