@@ -170,9 +170,12 @@ func TestRedriveRetriesRejectedRecordAlone(t *testing.T) {
 		Spans:           []redrive.Span{{Upto: 2}},
 	}
 	for range 3 {
-		if out, err := (redrive.Client{Kafka: client, Timeout: polltest.HangTimeout}).Run(t.Context(), request,
-			nil); err != nil || len(out.Failures) != 1 {
+		out, err := redrive.Client{Kafka: client, Timeout: polltest.HangTimeout}.Run(t.Context(), request, nil)
+		if err != nil || len(out.Failures) != 1 {
 			t.Fatalf("%+v, %v", out, err)
+		}
+		if records, _ := out.Total(); records != 0 {
+			t.Errorf("got a count of %d records after a rejected write, want 0", records)
 		}
 	}
 	if got := jobsEndOffset(t, client); got != 0 {

@@ -63,7 +63,7 @@ type Result struct {
 	ProgressErr error
 }
 
-// TopicCount counts the dead-letter records of one source topic.
+// TopicCount counts the dead-letter records of one source topic. It excludes failed writes.
 type TopicCount struct {
 	Topic         string `json:"topic"`
 	To            string `json:"to"`

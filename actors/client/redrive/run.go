@@ -22,7 +22,7 @@ type execution struct {
 	Client
 	Request
 	out        Result // excludes Topics, which is built from counts
-	counts     map[string]TopicCount
+	counts     map[string]*TopicCount
 	processed  int64 // matching dead-letter records
 	onProgress func(Result)
 
@@ -47,7 +47,7 @@ type execution struct {
 	runStart        int64
 	tracksProgress  bool  // false if the progress is unavailable or does not apply
 	writtenAtCommit int64 // Result.Written at the last commit
-	commitErr       error // of a periodic commit; stops all further writes
+	commitErr       error // the error of a periodic commit, which stops all further writes
 }
 
 // Run executes o. The result is valid even with an error, which reports a failure of the entire
@@ -57,7 +57,7 @@ func (c Client) Run(ctx context.Context, o Request, onProgress func(Result)) (Re
 		Client:          c,
 		Request:         o,
 		onProgress:      onProgress,
-		counts:          map[string]TopicCount{},
+		counts:          map[string]*TopicCount{},
 		topics:          map[string]topicMetadata{},
 		complete:        Progress{},
 		out:             Result{Next: map[int32]int64{}},
@@ -101,7 +101,7 @@ func (e *execution) snapshotResult() Result {
 	out.Failures = slices.Clone(out.Failures)
 	out.Topics = []TopicCount{}
 	for _, name := range slices.Sorted(maps.Keys(e.counts)) {
-		out.Topics = append(out.Topics, e.counts[name])
+		out.Topics = append(out.Topics, *e.counts[name])
 	}
 	return out
 }
@@ -218,19 +218,22 @@ func (e *execution) processRecord(ctx context.Context, deadLetter *kgo.Record) b
 		return false
 	}
 
+	if !known {
+		count = &TopicCount{Topic: l.Topic, To: cmp.Or(e.To, l.Topic)}
+	}
+
 	switch {
 	case record == nil:
+		count.Records++
 		count.Unrecoverable++
 		e.markComplete(deadLetter.Partition, deadLetter.Offset, deadLetter.Offset+1)
 	case e.DryRun:
+		count.Records++
 		e.markComplete(deadLetter.Partition, e.runStart, deadLetter.Offset+1)
-	case !e.bufferRecord(ctx, positionOf(deadLetter), record):
+	case !e.bufferRecord(ctx, positionOf(deadLetter), record, count):
 		return false
 	}
 
-	count.Topic = l.Topic
-	count.To = cmp.Or(e.To, l.Topic)
-	count.Records++
 	e.counts[l.Topic] = count
 	e.processed++
 	return true

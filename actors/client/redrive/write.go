@@ -13,6 +13,7 @@ import (
 type pendingRecord struct {
 	source Position
 	record *kgo.Record
+	count  *TopicCount // incremented when the broker acknowledges the record
 
 	runStart int64 // value of execution.runStart
 }
@@ -22,7 +23,7 @@ const maxBufferedRecords, recordsPerCommit = 100, 400
 
 // bufferRecord queues record subject to the rate limit, flushing first if necessary. It returns
 // false if the record remains unprocessed.
-func (e *execution) bufferRecord(ctx context.Context, deadLetter Position, record *kgo.Record) bool {
+func (e *execution) bufferRecord(ctx context.Context, deadLetter Position, record *kgo.Record, count *TopicCount) bool {
 	lookupCtx, cancel := context.WithTimeout(ctx, e.Timeout)
 	to, err := e.lookupTopic(lookupCtx, record.Topic)
 	cancel()
@@ -45,7 +46,8 @@ func (e *execution) bufferRecord(ctx context.Context, deadLetter Position, recor
 		return false
 	}
 
-	e.buffered = append(e.buffered, pendingRecord{source: deadLetter, record: record, runStart: e.runStart})
+	pending := pendingRecord{source: deadLetter, record: record, count: count, runStart: e.runStart}
+	e.buffered = append(e.buffered, pending)
 	return true
 }
 
@@ -134,6 +136,7 @@ func (e *execution) produceWithRetry(ctx context.Context, all []pendingRecord) (
 		}
 		if err == nil {
 			e.out.Written++
+			all[i].count.Records++
 			e.out.Last = positionOf(all[i].record)
 
 			source, from := all[i].source, all[i].runStart
