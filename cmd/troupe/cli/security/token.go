@@ -227,8 +227,9 @@ func tokenExpireCommand(t *cli.Tool) *cobra.Command {
 				return err
 			}
 
-			// Brokers omit the tokens that the caller may not describe, so an empty list proves
-			// that there are none only for a super user.
+			// Brokers omit the tokens that the caller may not describe, so an empty list is
+			// conclusive only for a super user. The command must succeed for that user, because
+			// revocation scripts run it whether or not tokens exist.
 			if len(results) == 0 {
 				const message = "found no token to expire: check the name, and that you have describe_tokens on that user"
 				if !mayBeSuperUser(ctx, s) {
