@@ -32,7 +32,8 @@ func skipCommand(t *cli.Tool) *cobra.Command {
 		Use:   "skip GROUP --topic TOPIC --partition N --offset N",
 		Short: "Skip a record that a group's consumers cannot process",
 		Long: `Commit the offset after a record, so that the group never processes it, nor any uncommitted record before it.
-Without --yes, only print the plan. The consumers may keep running: each continues after the record when it next starts.
+Without --yes, only print the plan. Members may keep running: each continues after the record when it next starts. Stop
+consumers that assign their own partitions first, because their commits undo the skip.
 troupe explain lag shows the offset at which a group is stuck.`,
 		Args: cobra.ExactArgs(1), ValidArgsFunction: CompleteGroups(t),
 		Example: "  troupe group skip billing --topic orders --partition 0 --offset 42 --yes",
@@ -70,6 +71,7 @@ func (o *skipOptions) run(ctx context.Context, s *cli.Session, name string) erro
 		s.Notef("the group has not committed the offsets from %d to %d either, so they are skipped too",
 			plan.From, o.offset-1)
 	}
+	s.Notef("stop any consumer that assigns its own partitions before the skip, because its next commit undoes it")
 	if o.PlanOnly() {
 		return errors.Join(s.PrintRows(rows), o.FinishPlan())
 	}

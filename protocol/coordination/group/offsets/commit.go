@@ -39,7 +39,6 @@ type committedOffset struct {
 	mirrorVersion uint64
 	loss          lag.Loss // inherited by later commits
 	skipped       bool     // Skip wrote the offset, and no consumer has committed a later one
-	skippedCount  int64    // number of offsets that Skip passed, if skipped is set; 0 if unknown
 }
 
 // TopicLookup returns a topic's current ID and partition count. The count is 0 if the topic does

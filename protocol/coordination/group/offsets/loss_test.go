@@ -1,6 +1,7 @@
 package offsets
 
 import (
+	"encoding/hex"
 	"testing"
 
 	"github.com/troupe-mq/troupe/protocol/coordination"
@@ -20,11 +21,15 @@ func TestOffsetRecordWithLossGolden(t *testing.T) {
 	}
 }
 
+// A stored skippedTag can have a value.
 func TestOffsetRecordAfterResumeGolden(t *testing.T) {
-	want := committedOffset{offset: 5, loss: lag.Loss{Offsets: 1, ResumedAt: 5}, skipped: true, skippedCount: 3}
-	record := offsetRecord("g", offsetKey{"t", 2}, want)
-	goldentest.CheckHex(t, record.Value, "0004000000000000000500000000"+"01"+"0000000000000000"+"02"+
-		"f4e40128"+"0000000000000001000000000000000000000000000000000000000000000000"+"0000000000000005"+"f5e4010106")
+	want := committedOffset{offset: 5, loss: lag.Loss{Offsets: 1, ResumedAt: 5}, skipped: true}
+	value, err := hex.DecodeString("0004000000000000000500000000" + "01" + "0000000000000000" + "02" +
+		"f4e40128" + "0000000000000001000000000000000000000000000000000000000000000000" + "0000000000000005" + "f5e4010106")
+	if err != nil {
+		t.Fatal(err)
+	}
+	record := coordination.Record{Key: offsetRecordKey("g", offsetKey{"t", 2}), Value: value}
 
 	change, err := New(Config{}, fakeGroupTypes{}).readOffset(record)
 	if err != nil || change.offset != want {
@@ -40,25 +45,6 @@ func TestUncertainLossGolden(t *testing.T) {
 
 	if got := decodeLoss(value); got != want {
 		t.Errorf("got %+v, want %+v", got, want)
-	}
-}
-
-func TestSkipOutlastsStaleCommits(t *testing.T) {
-	skipped := committedOffset{offset: 6, skipped: true, skippedCount: 3}
-	for _, tc := range []struct {
-		by           committer
-		offset, want int64
-	}{
-		{byMember, 0, 6}, {byMember, 7, 7},
-		{byOutsider, 2, 2}, {byOutsider, 3, 6}, {byOutsider, 5, 6}, {byOutsider, 7, 7},
-		{byReset, 5, 5},
-	} {
-		g := &Group{offsets: offsetTable{}}
-		g.offsets.set(offsetKey{}, skipped)
-		got, err := g.succeed(offsetKey{}, committedOffset{offset: tc.offset}, tc.by)
-		if err != nil || got.offset != tc.want || got.skipped != (tc.want == skipped.offset) {
-			t.Errorf("%+v: got %+v and error %v", tc, got, err)
-		}
 	}
 }
 

@@ -47,7 +47,7 @@ func offsetRecord(group string, k offsetKey, o committedOffset) coordination.Rec
 		v.UnknownTags.Set(lossTag, encodeLoss(o.loss))
 	}
 	if o.skipped {
-		v.UnknownTags.Set(skippedTag, encodeSkippedCount(o.skippedCount))
+		v.UnknownTags.Set(skippedTag, nil)
 	}
 	return coordination.Record{Key: offsetRecordKey(group, k), Value: v.AppendTo(nil)}
 }
@@ -119,7 +119,6 @@ func (mgr *Manager) readOffset(r coordination.Record) (*offsetChange, error) {
 			change.offset.loss = decodeLoss(value)
 		case tag == skippedTag:
 			change.offset.skipped = true
-			change.offset.skippedCount, _ = binary.Varint(value) // 0 if the value is empty
 		}
 	})
 	return change, nil

@@ -1,8 +1,6 @@
 package offsets
 
 import (
-	"encoding/binary"
-
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -10,21 +8,14 @@ import (
 )
 
 // skippedTag is a tagged field of an offset record that represents committedOffset.skipped. Its
-// value is skippedCount as a varint, or empty for 0.
+// value is ignored.
 const skippedTag = 29301
-
-func encodeSkippedCount(n int64) []byte {
-	if n == 0 {
-		return nil
-	}
-	return binary.AppendVarint(nil, n)
-}
 
 // committer is the origin of a commit.
 type committer uint8
 
 const (
-	byMember   committer = iota // a group member or a transactional producer
+	byMember   committer = iota // a group member, directly or in a transaction
 	byOutsider                  // a consumer that assigns its own partitions, or another tool's reset
 	byReset
 	bySkip
@@ -33,13 +24,14 @@ const (
 // Skip is like Commit, but advances the offsets of an existing group even if it has members. It
 // rejects a partition whose committed offset is greater with OFFSET_OUT_OF_RANGE.
 //
-// A consumer that fetched the previous offset may commit it again, for example as it shuts down.
-// Such commits therefore have no effect until a consumer passes the new offset, or Reset is called.
+// A member that fetched the previous offset may commit it again, for example as it shuts down. The
+// members' commits therefore have no effect until one passes the new offset. A commit without a
+// generation always takes effect, because it may be another tool's reset.
 func (mgr *Manager) Skip(now int64, r *kmsg.OffsetCommitRequest, topics TopicLookup, reply coordination.Reply) {
 	mgr.commitOffsets(now, coordination.NoProducer, bySkip, r, topics, reply)
 }
 
-// Reset is like Commit for an operator's offset reset, which also undoes a Skip.
+// Reset is like Commit for an operator's offset reset.
 func (mgr *Manager) Reset(now int64, r *kmsg.OffsetCommitRequest, topics TopicLookup, reply coordination.Reply) {
 	mgr.commitOffsets(now, coordination.NoProducer, byReset, r, topics, reply)
 }
@@ -76,10 +68,9 @@ func (g *Group) succeed(k offsetKey, o committedOffset, by committer) (committed
 		return o, kerr.OffsetOutOfRange
 	case by == bySkip:
 		o.skipped = true
-		o.skippedCount = before.skippedCount + o.offset - max(before.offset, 0)
-	case before.isUndoneBy(o.offset, by):
+	case by == byMember && before.skipped && o.offset <= before.offset:
 		o.offset, o.leaderEpoch = before.offset, before.leaderEpoch
-		o.skipped, o.skippedCount = true, before.skippedCount
+		o.skipped = true
 	}
 
 	// A later skip does not recover the records that consumers skipped as they resumed after a loss.
@@ -89,15 +80,4 @@ func (g *Group) succeed(k offsetKey, o committedOffset, by committer) (committed
 		o.loss = before.loss.AfterCommit(before.offset, o.offset)
 	}
 	return o, nil
-}
-
-// isUndoneBy reports whether a consumer's commit of offset would undo the Skip that wrote o.
-//
-// The protocol does not distinguish a consumer that assigns its own partitions from another tool's
-// reset. A consumer commits no offset before the one that it fetched, so an earlier one is a reset.
-func (o committedOffset) isUndoneBy(offset int64, by committer) bool {
-	if !o.skipped || offset > o.offset {
-		return false
-	}
-	return by == byMember || (by == byOutsider && offset >= o.offset-o.skippedCount)
 }

@@ -29,7 +29,6 @@ type offsetExtras struct {
 	metadata      string
 	expireTime    int64
 	mirrorVersion uint64
-	skippedCount  int64
 	loss          *lag.Loss // nil if zero
 }
 
@@ -38,7 +37,7 @@ func (k offsetKey) pack() packedKey {
 }
 
 func (o committedOffset) hasExtras() bool {
-	return o.metadata != "" || o.expireTime != 0 || o.mirrorVersion != 0 || o.skippedCount != 0 || o.loss != lag.Loss{}
+	return o.metadata != "" || o.expireTime != 0 || o.mirrorVersion != 0 || o.loss != lag.Loss{}
 }
 
 func (p packedOffset) unpack() committedOffset {
@@ -50,7 +49,6 @@ func (p packedOffset) unpack() committedOffset {
 		o.metadata = e.metadata
 		o.expireTime = e.expireTime
 		o.mirrorVersion = e.mirrorVersion
-		o.skippedCount = e.skippedCount
 		if e.loss != nil {
 			o.loss = *e.loss
 		}
@@ -71,9 +69,7 @@ func (t offsetTable) set(k offsetKey, o committedOffset) {
 		topicID: unique.Make(o.topicID), leaderEpoch: o.leaderEpoch, corrupt: o.corrupt, skipped: o.skipped,
 	}
 	if o.hasExtras() {
-		p.extras = &offsetExtras{
-			metadata: o.metadata, expireTime: o.expireTime, mirrorVersion: o.mirrorVersion, skippedCount: o.skippedCount,
-		}
+		p.extras = &offsetExtras{metadata: o.metadata, expireTime: o.expireTime, mirrorVersion: o.mirrorVersion}
 	}
 	if o.loss != (lag.Loss{}) {
 		p.extras.loss = new(o.loss)

@@ -107,7 +107,8 @@ func (mgr *Manager) CommitInTransaction(
 	}
 
 	producer := coordination.Producer{ID: r.ProducerID, Epoch: r.ProducerEpoch, Transactional: true}
-	mgr.commitOffsets(now, producer, byMember, toOffsetCommitRequest(r), topics, func(out kmsg.Response) {
+	commit := toOffsetCommitRequest(r)
+	mgr.commitOffsets(now, producer, committerOf(commit), commit, topics, func(out kmsg.Response) {
 		reply(toTxnCommitResponse(r, out.(*kmsg.OffsetCommitResponse)))
 	})
 
