@@ -29,7 +29,8 @@ type Config struct {
 	// Insecure allows externally reachable listeners without authentication, like
 	// security.insecure. Otherwise, Start rejects them if DataDir is new or would lose its
 	// protection, and logs a warning in other cases. Control and Bulk are never authenticated: any
-	// host that connects to them can read and modify all data.
+	// host that connects to them can read and modify all data. Insecure also allows a start without
+	// the authorizer that DataDir had.
 	Insecure bool
 	// AllowAnonymousPeers lets other nodes join a single node with authentication or ACLs, like
 	// peer.allow.anonymous. Otherwise, such a node rejects connections to Control and Bulk.

@@ -11,6 +11,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/security/authn"
 	"github.com/troupe-mq/troupe/actors/transport"
 	"github.com/troupe-mq/troupe/protocol/configdef"
+	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
 // validate returns an error for each invalid field. The defaults must already be applied.
@@ -96,11 +97,19 @@ func (b *Broker) checkListeners() error {
 			"  - If all nodes run on this machine, bind Config.Control and Config.Bulk to localhost.\n" + allowInsecure,
 	})
 
+	warn := func(warning string) { c.Logger.Warn("configuration warning", "warning", warning) }
 	for _, w := range result.Warnings {
-		c.Logger.Warn("configuration warning", "warning", w)
+		warn(w)
 	}
+
 	b.nodeConfig.Security.RejectWhileAlone = result.RejectPeers
-	b.nodeConfig.BeforeStart = result.Protection.Enforce
+	b.nodeConfig.BeforeStart = func(storedImage func() (*metadata.Image, error)) error {
+		warning, err := result.Protection.Enforce(metadata.NodeID(c.NodeID), storedImage)
+		if warning != "" {
+			warn(warning)
+		}
+		return err
+	}
 	b.isSecured = result.Secured
 	return err
 }

@@ -74,9 +74,14 @@ func (l Listeners) Check(o authn.Options, remedies Remedies) (result Result, err
 		return security.Listener(c.Name).RequiresAuthentication()
 	})
 	result.Secured = l.isSecured(security, o.Settings)
-	result.Protection = l.newProtection(o.DataDir, result.Secured, l.openListeners(security, o.Settings))
-	if err := result.Protection.checkMarks(); err != nil {
+	result.Protection = l.newProtection(security, o)
+
+	warning, err := result.Protection.checkMarks()
+	if err != nil {
 		return Result{}, err
+	}
+	if warning != "" {
+		result.Warnings = append(result.Warnings, warning)
 	}
 	if result.Protection.dependsOnContents() {
 		result.Warnings = append(result.Warnings, "with these listeners, the node fails to start if its data "+

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/troupe-mq/troupe/actors/security/authn"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
@@ -53,22 +54,24 @@ type Protection struct {
 	dir        string
 	configured protection
 	// open lists the externally reachable listeners with neither authentication nor an authorizer.
-	open     []string
-	isNew    bool // the directory had no store
-	optedOut bool // security.insecure
+	open          []string
+	hasAuthorizer bool
+	isNew         bool // the directory had no store
+	optedOut      bool // security.insecure
 	// inferred is the protection of an unmarked directory that contains users or ACLs.
 	inferred protection
 }
 
-// newProtection must be called before the store is created. open is described in Protection.
-func (l Listeners) newProtection(dir string, isSecured bool, open []string) Protection {
+// newProtection must be called before the store is created.
+func (l Listeners) newProtection(s *authn.Security, o authn.Options) Protection {
 	p := Protection{
-		dir: dir, configured: unsecured, open: open, isNew: IsNewDataDir(dir), optedOut: l.AllowInsecure,
+		dir: o.DataDir, configured: unsecured, open: l.openListeners(s, o.Settings),
+		hasAuthorizer: hasAuthorizer(o.Settings), isNew: IsNewDataDir(o.DataDir), optedOut: l.AllowInsecure,
 		inferred: secured,
 	}
 
-	switch {
-	case isSecured && len(open) == 0:
+	switch isSecured := l.isSecured(s, o.Settings); {
+	case isSecured && len(p.open) == 0:
 		p.configured = secured
 	case isSecured:
 		p.configured = partlySecured
@@ -87,12 +90,20 @@ func (p Protection) exposes(before protection) bool {
 	return len(p.open) > 0 && p.configured < before && !p.isNew && !p.optedOut
 }
 
-// checkMarks returns an error if the configuration exposes a directory that is marked as secured.
-func (p Protection) checkMarks() error {
-	if p.exposes(readProtection(p.dir)) {
-		return p.errExposed("was secured")
+// isLocalRun reports whether the configuration has no security and only loopback listeners. Such a
+// run, as for a repair, is no decision to open the directory.
+func (p Protection) isLocalRun() bool { return p.configured == unsecured && len(p.open) == 0 }
+
+// checkMarks returns an error if the configuration lowers the protection that the directory
+// records, without the operator's consent. The warning can be empty.
+func (p Protection) checkMarks() (warning string, err error) {
+	switch {
+	case p.exposes(readProtection(p.dir)):
+		return "", p.errExposed("was secured")
+	case authorizerMark.IsSet(p.dir):
+		return p.checkAuthorizerLoss()
 	}
-	return nil
+	return "", nil
 }
 
 // dependsOnContents reports whether only the users and ACLs in the store show if the node may
@@ -118,36 +129,52 @@ func (p Protection) CheckContents(hasUsersOrACLs func() (bool, error)) error {
 	return nil
 }
 
-// Enforce applies CheckContents to the stored metadata, and then records the configured protection.
-// The caller must have opened the store, which locks the directory, and must not serve any request
-// before Enforce returns nil.
-func (p Protection) Enforce(storedImage func() (*metadata.Image, error)) error {
-	err := p.CheckContents(func() (bool, error) {
+// Enforce completes Listeners.Check with the metadata that node has stored, and then records the
+// configured protection. The warning can be empty. The caller must have opened the store, which
+// locks the directory, and must not serve any request before Enforce succeeds.
+func (p Protection) Enforce(
+	node metadata.NodeID, storedImage func() (*metadata.Image, error),
+) (warning string, err error) {
+	err = p.CheckContents(func() (bool, error) {
 		image, err := storedImage()
 		return err == nil && (len(image.Credentials) > 0 || image.ACLs != nil), err
 	})
 	if err != nil {
-		return err
+		return "", err
 	}
 
-	// A run with only loopback listeners, as for a repair, is no decision to open the directory.
-	isLocalRun := p.configured == unsecured && len(p.open) == 0
+	warning, err = p.checkRegisteredAuthorizer(node, storedImage)
+	if err != nil {
+		return "", err
+	}
+
+	if err := p.record(); err != nil {
+		return "", fmt.Errorf("record the protection of the data directory: %w", err)
+	}
+	return warning, nil
+}
+
+func (p Protection) record() error {
 	isStoreInMemory := IsNewDataDir(p.dir)
-	if isLocalRun || isStoreInMemory || readProtection(p.dir) == p.configured {
+	if p.isLocalRun() || isStoreInMemory {
 		return nil
 	}
 
-	if err := writeProtection(p.dir, p.configured); err != nil {
-		return fmt.Errorf("record the protection of the data directory: %w", err)
+	if readProtection(p.dir) != p.configured {
+		if err := writeProtection(p.dir, p.configured); err != nil {
+			return err
+		}
 	}
-	return nil
+	return p.recordAuthorizer()
 }
+
+const optOutRemedy = "set security.insecure to true (TROUPE_SECURITY_INSECURE=true, or Config.Insecure in an " +
+	"embedded broker)"
 
 func (p Protection) errExposed(reason string) error {
 	return fmt.Errorf("listeners: the data directory %s %s, but this configuration has neither authentication nor an "+
 		"authorizer on externally reachable %s. To start the node, do one of the following:\n"+
 		"  - Pass the node's usual configuration. Check that its file is mounted.\n"+
-		"  - Allow unauthenticated access to all data: set security.insecure to true (TROUPE_SECURITY_INSECURE=true, "+
-		"or Config.Insecure in an embedded broker)",
-		p.dir, reason, strings.Join(p.open, " and "))
+		"  - Allow unauthenticated access to all data: %s",
+		p.dir, reason, strings.Join(p.open, " and "), optOutRemedy)
 }

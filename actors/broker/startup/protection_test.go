@@ -12,8 +12,9 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// simulateStart runs the checks of a start on dir. Each word of config adds to the configuration.
-func simulateStart(t *testing.T, dir, config string, storedImage func() (*metadata.Image, error)) error {
+// simulateStart runs the checks of a start of node 1 on dir, and returns their warnings. Each word
+// of config adds to the configuration.
+func simulateStart(t *testing.T, dir, config string, storedImage func() (*metadata.Image, error)) (string, error) {
 	t.Helper()
 	l := Listeners{Control: "localhost:9093", Bulk: "localhost:9095"}
 	settings := map[string]string{}
@@ -21,6 +22,8 @@ func simulateStart(t *testing.T, dir, config string, storedImage func() (*metada
 		switch word {
 		case "sasl":
 			l.Clients = append(l.Clients, Listener{Name: "SASL_PLAINTEXT", Listen: ":9098"})
+		case "local-sasl":
+			l.Clients = append(l.Clients, Listener{Name: "SASL_PLAINTEXT", Listen: "localhost:9098"})
 		case "open":
 			l.Clients = append(l.Clients, Listener{Name: "PLAINTEXT", Listen: ":9092"})
 		case "local":
@@ -40,10 +43,12 @@ func simulateStart(t *testing.T, dir, config string, storedImage func() (*metada
 
 	result, err := l.Check(authn.Options{Settings: settings, DataDir: dir}, Remedies{})
 	if err != nil {
-		return err
+		return "", err
 	}
+
 	createStore(t, dir)
-	return result.Protection.Enforce(storedImage)
+	warning, err := result.Protection.Enforce(1, storedImage)
+	return strings.Join(append(result.Warnings, warning), "\n"), err
 }
 
 func createStore(t *testing.T, dir string) {
@@ -75,6 +80,13 @@ func TestProtectionIsLoweredOnlyByOptOut(t *testing.T) {
 		"after only local runs":       {starts: []string{"local", "open"}, rejected: true},
 		"after a local opt-out":       {starts: []string{"sasl", "local insecure", "open"}, rejected: true},
 
+		"only the authorizer is lost":   {starts: []string{"sasl authorizer", "sasl"}, rejected: true},
+		"authorizer lost on loopback":   {starts: []string{"local-sasl authorizer", "local-sasl"}, rejected: true},
+		"authorizer lost in container":  {starts: []string{"sasl authorizer image", "sasl image"}, rejected: true},
+		"authorizer added later":        {starts: []string{"sasl", "sasl authorizer", "sasl"}, rejected: true},
+		"authorizer after a local run":  {starts: []string{"sasl authorizer", "local insecure", "sasl"}, rejected: true},
+		"authorizer removed by opt-out": {starts: []string{"sasl authorizer", "sasl insecure", "sasl"}},
+
 		"opt-out":                     {starts: []string{"sasl", "open insecure", "open"}},
 		"open listener with ACLs":     {starts: []string{"sasl", "open authorizer"}},
 		"secured before peer TLS":     {starts: []string{"sasl", "sasl open-peers"}},
@@ -96,7 +108,7 @@ func TestProtectionIsLoweredOnlyByOptOut(t *testing.T) {
 			}
 
 			for i, config := range c.starts {
-				err := simulateStart(t, dir, config, imageWithACLs)
+				_, err := simulateStart(t, dir, config, imageWithACLs)
 				if wantError := c.rejected && i == len(c.starts)-1; (err != nil) != wantError {
 					t.Fatalf("start with %q: got error %v, want an error = %t", config, err, wantError)
 				}
@@ -109,7 +121,7 @@ func TestProtectionFailsClosedOnUnreadableMetadata(t *testing.T) {
 	dir := t.TempDir()
 	createStore(t, dir)
 
-	err := simulateStart(t, dir, "open", func() (*metadata.Image, error) { return nil, errors.New("corrupt") })
+	_, err := simulateStart(t, dir, "open", func() (*metadata.Image, error) { return nil, errors.New("corrupt") })
 
 	if err == nil || !strings.Contains(err.Error(), "may contain users or ACLs") {
 		t.Errorf("got error %v, want a rejection", err)

@@ -35,6 +35,7 @@ tls:
 sasl:
   secretName: ""
 # Principals that bypass ACLs, such as User:admin. A non-empty list enables ACL enforcement.
+# To end it, upgrade once with an empty list and insecure: true.
 superUsers: []
 # Request the tls and peerTLS certificates from cert-manager, unless their secretName is set. The issuer must be a
 # private CA that provides ca.crt.

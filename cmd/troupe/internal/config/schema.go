@@ -92,7 +92,7 @@ var Settings = []Setting{
 		Doc: "Allow externally reachable listeners without authentication, including peer " +
 			"listeners that do not require TLS. If false and such a listener exists, a node with " +
 			"a new data.dir fails to start. So does a node whose data.dir was secured, unless it has an " +
-			"authorizer. Other nodes log a warning.",
+			"authorizer. Other nodes log a warning. Also allow a node that had an authorizer to start without it.",
 		validate: oneOf("true", "false"), ignoreCase: true},
 	{Name: "advertised.listeners", Group: "Network",
 		Doc: "Listener addresses advertised to clients. Defaults to listeners, with a wildcard " +

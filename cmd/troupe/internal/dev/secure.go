@@ -150,6 +150,9 @@ func (c *Credentials) nodeSettings(port int) []string {
 	if c.options.ACLs {
 		all = append(all, "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
 			"super.users=User:admin", "allow.everyone.if.no.acl.found=true")
+	} else {
+		// The flags of each run decide, also for data that an earlier run protected with ACLs.
+		all = append(all, "security.insecure=true")
 	}
 	return all
 }
