@@ -207,15 +207,6 @@ tasks:
     cmds:
       - |
         previous=$(.ci/build-previous)
-
-        # The scaling guide says to give a new node the other nodes' settings. The scenario of 291a3e5d6 omits
-        # that step, so its node would receive no replicas.
-        if grep -q ^291a3e5d6 .ci/previous-release; then
-          scenario=e2e/guides/testdata/operations.sh
-          step="grep -E '^(offsets|delegation)[.]' node-1/troupe.yaml >> node-4/troupe.yaml"
-          git show "291a3e5d6:$scenario" | sed "/^@run scaling configure-node.sh/a $step" > "$previous/$scenario"
-        fi
-
         E2E_BIN=$(realpath "${E2E_BIN:-bin/troupe}") \
           go test -C "$previous" -tags quickstart -count=1 -timeout 30m -v ./e2e/guides {{.CLI_ARGS}}
 

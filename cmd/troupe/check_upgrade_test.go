@@ -64,6 +64,15 @@ func versionRoutes(level int16, protocols ...int) map[string]any {
 	return map[string]any{"/version": v}
 }
 
+// withBuild sets the build of each node in the result of versionRoutes.
+func withBuild(routes map[string]any, build string) map[string]any {
+	nodes := routes["/version"].(adminapi.Versions).Nodes
+	for i := range nodes {
+		nodes[i].Version = build
+	}
+	return routes
+}
+
 // runCheckUpgrade returns the output of the check for node 0, followed by its error.
 func runCheckUpgrade(t *testing.T, routes map[string]any, args ...string) (output string, code int) {
 	t.Helper()
@@ -100,6 +109,8 @@ func TestCheckUpgradeAndHookRejectIncompatibleCluster(t *testing.T) {
 		"newer level":   {routes: versionRoutes(99, own, own), want: "a build that supports 99"},
 		"peer is down":  {routes: versionRoutes(1, own, down), want: "version of node 1", hookAllows: true},
 		"old build":     {want: "too old for a rolling upgrade"},
+		"old release":   {routes: withBuild(versionRoutes(2, own, own), "devel-291a3e5d6+build.1"), want: "too old"},
+		"previous":      {routes: withBuild(versionRoutes(2, own, own), "devel-9292eba56+build.1")},
 		"two old nodes": {replicas: 2, want: "stop all nodes together"},
 		"one old node":  {replicas: 1, want: "stop all nodes together", hookAllows: true},
 	} {

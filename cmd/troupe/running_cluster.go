@@ -17,6 +17,13 @@ import (
 // path.
 var errNoVersions = errors.New("is not a Troupe node, or its build is too old for a rolling upgrade to this binary")
 
+// unsupportedRelease is the abbreviated commit of the release that has /version and a supported peer
+// protocol, but precedes the previous release. Only its version name distinguishes it.
+const unsupportedRelease = "291a3e5"
+
+const oldBuildRemedy = "Upgrade through each release that the changelog names, or stop all nodes together, " +
+	"which preserves their data"
+
 // runningCluster describes the cluster that this build would join.
 type runningCluster adminapi.Versions
 
@@ -26,8 +33,7 @@ func fetchRunningCluster(ctx context.Context, e *adminEndpoint, downtimeSteps st
 	var c runningCluster
 	err := e.getJSON(ctx, "/version", &c)
 	if errors.As(err, new(notFoundError)) {
-		return c, fmt.Errorf("%s %w\nUpgrade through each release that the changelog names, or stop all nodes "+
-			"together, which preserves their data: %s", e.url.Redacted(), errNoVersions, downtimeSteps)
+		return c, fmt.Errorf("%s %w\n%s: %s", e.url.Redacted(), errNoVersions, oldBuildRemedy, downtimeSteps)
 	}
 	return c, err
 }
@@ -42,13 +48,17 @@ func (c runningCluster) checkLevels() error {
 	return nil
 }
 
-// checkPeers returns an error if this build could not communicate with one of the given nodes.
+// checkPeers returns an error if this build cannot run in a cluster with one of the given nodes.
 // downtimeSteps describes the upgrade with downtime.
 func checkPeers(peers []adminapi.NodeVersion, downtimeSteps string) error {
 	local := transport.LocalVersion(version())
 	var conflicts []string
 	for _, n := range peers {
 		v := transport.Version{Build: n.Version, MinProtocol: n.MinPeerProtocol, MaxProtocol: n.MaxPeerProtocol}
+		if strings.Contains(n.Version, unsupportedRelease) {
+			return fmt.Errorf("node %d runs build %s, which is too old for a rolling upgrade to this binary\n%s: %s",
+				n.ID, n.Version, oldBuildRemedy, downtimeSteps)
+		}
 		if v.ConflictsWith(local) {
 			conflicts = append(conflicts, fmt.Sprintf("  node %d uses %s", n.ID, v))
 		}

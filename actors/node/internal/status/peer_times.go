@@ -42,7 +42,7 @@ func (o *Observer) handleTimes(_ metadata.NodeID, logs []storage.RaftGroupID) (p
 
 // CopyPeerTimes copies the times of all peers until the node stops. A topic's activity thus
 // outlives the node that served it, and a new leader learns when the records arrived that it
-// received late. The copy is best effort, and older releases reject it.
+// received late. The copy is best effort.
 func (o *Observer) CopyPeerTimes() {
 	copied := map[storage.RaftGroupID]int32{} // leader epoch of the last copy
 	var next time.Time
