@@ -59,6 +59,7 @@ func TestConsoleAdminFormsRequireConfirmationAndACLs(t *testing.T) {
 		expect("admin", c.path, c.form+"&confirm="+c.confirm, http.StatusSeeOther)
 	}
 	expect("admin", "access/new-user", "name=alice&password=a&repeat=a", http.StatusBadRequest)
+	expect("admin", "access/delete-acl?"+acl+"read", "confirm=on", http.StatusNotFound)
 	expect("admin", "access/delete-acl?"+acl+"any", "confirm=on", http.StatusBadRequest)
 	expect("alice", "group/delete?name=g", "confirm=g", http.StatusForbidden)
 	expect("alice", "logout", "", http.StatusUnauthorized)

@@ -90,5 +90,8 @@ func TestTokenExpireFailsIfTokensMayBeHidden(t *testing.T) {
 	checkLine(t, "token create --owner bob"+as+"root", "")
 
 	checkLine(t, "token expire --owner bob --yes"+as+"guest", "found no token")
-	checkLine(t, "token expire --owner nobody --yes"+as+"root", "")
+	checkLine(t, "token expire --owner bob --if-exists --yes"+as+"guest", "you need describe_tokens")
+	checkLine(t, "token expire --owner guest --if-exists --yes"+as+"guest", "")
+	checkLine(t, "token expire --owner nobody --yes"+as+"root", "found no token")
+	checkLine(t, "token expire --owner nobody --if-exists --yes"+as+"root", "")
 }

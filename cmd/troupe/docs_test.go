@@ -110,7 +110,8 @@ func renderReference() string {
 
 // clientConventions documents the behavior shared by all client commands.
 const clientConventions = "- **Exit codes**: 0 for success, 1 for failure (including partial failure), 2 for " +
-	"invalid usage.\n" +
+	"invalid usage. A removal that matches nothing fails, unless you pass `--if-exists`. " +
+	"Kafka does not report an `--unset` that matches nothing.\n" +
 	"- **Output**: results go to standard output and diagnostics to standard error. The " +
 	"default format is a table. `-o json` (`--format json`) prints JSON with 64-bit " +
 	"integer offsets. `-o awk` prints tab-separated rows without a header.\n" +

@@ -86,7 +86,7 @@ func testACLsAndQuotas(s shell) {
 	s.checkCommands(
 		expect{line: "acl delete --allow alice --yes", out: "User:alice"},
 		expect{line: "acl list --allow alice", out: "PERMISSION"},
-		expect{line: "acl delete --allow nobody --yes", err: "no ACL matches"},
+		expect{line: "acl delete --allow nobody --yes", err: "no ACL matches", code: 1},
 		expect{line: "acl rm --yes", out: "User:bob"},
 		expect{line: "acl list --format json", out: "[]"},
 		expect{

@@ -64,9 +64,13 @@ func testTokensOfOtherUsers(s shell) {
 		expect{line: "token list", out: "User:frank User:alice"},
 		expect{line: "user delete frank --yes", out: "frank deleted"},
 		expect{line: "token expire", err: "--owner", code: 2},
-		expect{line: "token expire --owner frank --yes --format json", out: "[]", err: "found no token"},
+		expect{line: "token expire --owner frank --yes --format json", out: "[]", err: "found no token", code: 1},
 		expect{line: "token expire --owner robot", out: "would be expired", err: "rerun with --yes", code: 1},
-		expect{line: "token expire --owner robot --yes", out: "expired"},
+		expect{line: "token expire --owner robto --dry-run", err: "found no token of User:robto", code: 1},
+		expect{line: "token expire --owner robot,robto --yes", out: "expired", err: "User:robto", code: 1},
+		expect{line: "token expire --owner robot --if-exists --yes"},
+		expect{line: "token expire nothing --yes", err: "token not found", code: 1},
+		expect{line: "token expire nothing --if-exists --yes", out: "not found"},
 		expect{line: "token list --format json", out: "[]"},
 	)
 	s.checkCommands(

@@ -7,6 +7,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/troupe-mq/troupe/actors/component/clusterinfo"
 )
 
 // DescribeConfigs returns the settings of the named resources of one type. It returns a result for
@@ -44,15 +46,31 @@ func (cl Client) DescribeConfigs(
 	return all, nil
 }
 
+// AlterOptions modifies a change of settings or quotas.
+type AlterOptions struct {
+	ValidateOnly bool
+	// RemovalsMustMatch lets a Troupe broker reject the change with kerr.ResourceNotFound if it
+	// removes something that does not exist.
+	RemovalsMustMatch bool
+}
+
+// tags returns the tagged fields for one resource of the request.
+func (o AlterOptions) tags() (tags kmsg.Tags) {
+	if o.RemovalsMustMatch {
+		tags.Set(clusterinfo.RemovalTag, nil)
+	}
+	return tags
+}
+
 // AlterConfigs validates or applies incremental changes to the named resources of one type. kadm
 // supports only topics and brokers.
 func (cl Client) AlterConfigs(
-	ctx context.Context, validateOnly bool, changes []kadm.AlterConfig, kind kmsg.ConfigResourceType, names ...string,
+	ctx context.Context, o AlterOptions, changes []kadm.AlterConfig, kind kmsg.ConfigResourceType, names ...string,
 ) (all kadm.AlterConfigsResponses, err error) {
 	request := kmsg.NewPtrIncrementalAlterConfigsRequest()
-	request.ValidateOnly = validateOnly
+	request.ValidateOnly = o.ValidateOnly
 	for _, name := range names {
-		request.Resources = append(request.Resources, newAlteration(kind, name, changes))
+		request.Resources = append(request.Resources, newAlteration(kind, name, changes, o))
 	}
 
 	response, err := request.RequestWith(ctx, cl.Raw)
@@ -68,9 +86,9 @@ func (cl Client) AlterConfigs(
 }
 
 func newAlteration(
-	kind kmsg.ConfigResourceType, name string, changes []kadm.AlterConfig,
+	kind kmsg.ConfigResourceType, name string, changes []kadm.AlterConfig, o AlterOptions,
 ) kmsg.IncrementalAlterConfigsRequestResource {
-	r := kmsg.IncrementalAlterConfigsRequestResource{ResourceType: kind, ResourceName: name}
+	r := kmsg.IncrementalAlterConfigsRequestResource{ResourceType: kind, ResourceName: name, UnknownTags: o.tags()}
 	for _, c := range changes {
 		r.Configs = append(r.Configs, kmsg.IncrementalAlterConfigsRequestResourceConfig{
 			Name: c.Name, Op: kmsg.IncrementalAlterConfigOp(c.Op), Value: c.Value,

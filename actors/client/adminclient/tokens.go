@@ -8,24 +8,58 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/troupe-mq/troupe/actors/component/clusterinfo"
 	"github.com/troupe-mq/troupe/protocol"
 )
 
-// UserTokens lists the users' delegation tokens that the client may describe. To revoke the users'
-// access, revoke held: the tokens that they own or created, since a creator also knows the secret.
-// The tokens that they can only renew belong to other users.
-func (cl Client) UserTokens(
-	ctx context.Context, users ...kadm.Principal,
-) (held, renewable []kadm.DelegationToken, err error) {
-	all, err := cl.DescribeDelegationTokens(ctx, users...)
-	for _, t := range all {
-		if slices.Contains(users, t.Owner) || slices.Contains(users, t.TokenRequesterPrincipal) {
-			held = append(held, t)
+// UserTokens contains the delegation tokens that involve some users.
+type UserTokens struct {
+	// Held must be revoked with the users' access. It has the tokens that they own or created, since
+	// a creator also knows the secret.
+	Held []kadm.DelegationToken
+	// Renewable has the tokens of other users that they can renew.
+	Renewable []kadm.DelegationToken
+	// MayBeIncomplete is set if the broker reports that the client lacks DescribeTokens on a user.
+	MayBeIncomplete bool
+}
+
+// Holds reports whether user owns or created t.
+func Holds(user kadm.Principal, t kadm.DelegationToken) bool {
+	return user == t.Owner || user == t.TokenRequesterPrincipal
+}
+
+// ListUserTokens lists the users' delegation tokens that the client may describe. The tokens have
+// only an ID, an HMAC, an owner and a requester.
+func (cl Client) ListUserTokens(ctx context.Context, users ...kadm.Principal) (found UserTokens, err error) {
+	request := kmsg.NewPtrDescribeDelegationTokenRequest()
+	request.UnknownTags.Set(clusterinfo.RemovalTag, nil)
+	for _, user := range users {
+		request.Owners = append(request.Owners,
+			kmsg.DescribeDelegationTokenRequestOwner{PrincipalType: user.Type, PrincipalName: user.Name})
+	}
+
+	response, err := request.RequestWith(ctx, cl.Raw)
+	if err != nil {
+		return found, err
+	}
+
+	found.MayBeIncomplete = clusterinfo.HasRemovalTag(&response.UnknownTags)
+	for _, d := range response.TokenDetails {
+		t := kadm.DelegationToken{
+			TokenID: d.TokenID,
+			HMAC:    d.HMAC,
+			Owner:   kadm.Principal{Type: d.PrincipalType, Name: d.PrincipalName},
+			TokenRequesterPrincipal: kadm.Principal{
+				Type: d.TokenRequesterPrincipalType, Name: d.TokenRequesterPrincipalName,
+			},
+		}
+		if slices.ContainsFunc(users, func(user kadm.Principal) bool { return Holds(user, t) }) {
+			found.Held = append(found.Held, t)
 		} else {
-			renewable = append(renewable, t)
+			found.Renewable = append(found.Renewable, t)
 		}
 	}
-	return held, renewable, err
+	return found, kerr.ErrorForCode(response.ErrorCode)
 }
 
 // RevokeToken expires t immediately. Another user's token requires Alter on the cluster.

@@ -20,6 +20,8 @@ import (
 type TopicChange struct {
 	Topic   string
 	Configs []kadm.AlterConfig
+	// RemovalsMustMatch is as in AlterOptions.
+	RemovalsMustMatch bool
 
 	// Plan is set by a validation. It is empty if the broker provides none, like Kafka.
 	Plan clusterinfo.CleanupPlan
@@ -40,7 +42,8 @@ func (cl Client) AlterTopics(ctx context.Context, validateOnly bool, all ...*Top
 	request := kmsg.NewPtrIncrementalAlterConfigsRequest()
 	request.ValidateOnly = validateOnly
 	for _, change := range all {
-		r := newAlteration(kmsg.ConfigResourceTypeTopic, change.Topic, change.Configs)
+		r := newAlteration(kmsg.ConfigResourceTypeTopic, change.Topic, change.Configs,
+			AlterOptions{RemovalsMustMatch: change.RemovalsMustMatch})
 		if validateOnly || change.Plan.State != "" {
 			r.UnknownTags.Set(clusterinfo.CleanupTag, []byte(change.Plan.State))
 		}

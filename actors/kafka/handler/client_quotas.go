@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/troupe-mq/troupe/actors/component/clusterinfo"
 	"github.com/troupe-mq/troupe/actors/kafka/quota"
 	"github.com/troupe-mq/troupe/actors/security/authz"
 	"github.com/troupe-mq/troupe/protocol"
@@ -150,10 +151,46 @@ func quotaNameMatches(f kmsg.DescribeClientQuotasRequestComponent, name string) 
 // and returns an error for each invalid entry.
 func alterClientQuotas(c *Call) {
 	request := c.Body.(*kmsg.AlterClientQuotasRequest)
-	r := request.ResponseKind().(*kmsg.AlterClientQuotasResponse)
 	requestErr := c.AuthorizeCluster(authz.AlterConfigs)
+	c.Go(func() {
+		ctx, cancel := c.contextWithTimeout(quotaTimeoutMS)
+		defer cancel()
 
-	var changes []metadata.QuotaChange
+		// Another node may just have set the quota.
+		if requestErr == nil && slices.ContainsFunc(request.Entries, removalsMustMatch) {
+			requestErr = syncMetadata(ctx, c.Cluster)
+		}
+
+		r, changes := parseQuotaChanges(c.Cluster.Image().Quotas, request, requestErr)
+		if len(changes) == 0 || request.ValidateOnly {
+			c.Respond(r)
+			return
+		}
+
+		err := submitCommand(ctx, c.Cluster, metadata.Command{
+			AlterClientQuotas: &metadata.AlterClientQuotas{Entries: changes},
+		})
+		for i := range r.Entries {
+			if err != nil && r.Entries[i].ErrorCode == 0 {
+				r.Entries[i].ErrorCode = protocol.Code(err)
+				r.Entries[i].ErrorMessage = protocol.Detail(err)
+			}
+		}
+
+		c.Respond(r)
+	})
+}
+
+func removalsMustMatch(e kmsg.AlterClientQuotasRequestEntry) bool {
+	return clusterinfo.HasRemovalTag(&e.UnknownTags)
+}
+
+// parseQuotaChanges returns the valid changes, and a response with the errors of the other entries.
+// requestErr, if not nil, rejects all entries.
+func parseQuotaChanges(
+	current *metadata.Quotas, request *kmsg.AlterClientQuotasRequest, requestErr *protocol.Error,
+) (r *kmsg.AlterClientQuotasResponse, changes []metadata.QuotaChange) {
+	r = request.ResponseKind().(*kmsg.AlterClientQuotasResponse)
 	seen := make(map[metadata.QuotaEntity]bool)
 	for _, e := range request.Entries {
 		out := kmsg.NewAlterClientQuotasResponseEntry()
@@ -164,6 +201,9 @@ func alterClientQuotas(c *Call) {
 		change, err := parseQuotaChange(e)
 		if err == nil && seen[change.Entity] {
 			err = protocol.Errorf(kerr.InvalidRequest, "Ignoring duplicate entity")
+		}
+		if err == nil && removalsMustMatch(e) {
+			err = checkQuotaRemovalsMatch(current, change.Entity, e.Ops)
 		}
 		if requestErr != nil {
 			err = requestErr
@@ -178,28 +218,24 @@ func alterClientQuotas(c *Call) {
 		}
 		r.Entries = append(r.Entries, out)
 	}
+	return r, changes
+}
 
-	if len(changes) == 0 || request.ValidateOnly {
-		c.Respond(r)
-		return
+// checkQuotaRemovalsMatch rejects the removal of a limit that the entity lacks. current may be nil.
+func checkQuotaRemovalsMatch(
+	current *metadata.Quotas, entity metadata.QuotaEntity, ops []kmsg.AlterClientQuotasRequestEntryOp,
+) *protocol.Error {
+	var limits map[string]float64
+	if current != nil {
+		limits = current.ByEntity[entity].Limits
 	}
 
-	c.Go(func() {
-		ctx, cancel := c.contextWithTimeout(quotaTimeoutMS)
-		defer cancel()
-
-		err := submitCommand(ctx, c.Cluster, metadata.Command{
-			AlterClientQuotas: &metadata.AlterClientQuotas{Entries: changes},
-		})
-		for i := range r.Entries {
-			if err != nil && r.Entries[i].ErrorCode == 0 {
-				r.Entries[i].ErrorCode = protocol.Code(err)
-				r.Entries[i].ErrorMessage = protocol.Detail(err)
-			}
+	for _, op := range ops {
+		if _, isSet := limits[op.Key]; op.Remove && !isSet {
+			return notSetError(op.Key)
 		}
-
-		c.Respond(r)
-	})
+	}
+	return nil
 }
 
 // parseQuotaChange validates a request entry and converts it to a metadata change.

@@ -186,6 +186,12 @@ func (c *Call) tryIncrementalAlter(
 		return err
 	}
 
+	if clusterinfo.HasRemovalTag(&want.UnknownTags) {
+		if err := c.checkRemovalsMatch(ctx, want, current, precondition); err != nil {
+			return err
+		}
+	}
+
 	change := configChange{set: set, precondition: precondition, validateOnly: validateOnly}
 	state, isPreviewed := clusterinfo.FindCleanupTag(&want.UnknownTags)
 	if isPreviewed && want.ResourceType == kmsg.ConfigResourceTypeTopic {

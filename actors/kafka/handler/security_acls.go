@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/troupe-mq/troupe/actors/component/clusterinfo"
 	"github.com/troupe-mq/troupe/actors/security/authz"
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/raft/metadata"
@@ -48,7 +49,6 @@ func (c *Call) authorizeACLAccess(o authz.Operation) *protocol.Error {
 // describeACLs returns the ACLs that match a filter, grouped by resource.
 func describeACLs(c *Call) {
 	request := c.Body.(*kmsg.DescribeACLsRequest)
-	r := request.ResponseKind().(*kmsg.DescribeACLsResponse)
 	filter := authz.Filter{
 		Kind:       int8(request.ResourceType),
 		Pattern:    int8(request.ResourcePatternType),
@@ -63,6 +63,21 @@ func describeACLs(c *Call) {
 	if err == nil {
 		err = filter.Check()
 	}
+	if err != nil || !clusterinfo.HasRemovalTag(&request.UnknownTags) {
+		c.respondWithACLs(filter, err)
+		return
+	}
+
+	c.Go(func() {
+		ctx, cancel := c.contextWithTimeout(aclTimeoutMS)
+		defer cancel()
+		c.respondWithACLs(filter, syncMetadata(ctx, c.Cluster))
+	})
+}
+
+// respondWithACLs responds to DescribeACLs with the matching ACLs, or with err if it is not nil.
+func (c *Call) respondWithACLs(filter authz.Filter, err *protocol.Error) {
+	r := c.Body.ResponseKind().(*kmsg.DescribeACLsResponse)
 	if err != nil {
 		r.ErrorCode = err.Kafka.Code
 		r.ErrorMessage = protocol.Detail(err)

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/troupe-mq/troupe/actors/component/clusterinfo"
 	"github.com/troupe-mq/troupe/actors/security/authn"
 	"github.com/troupe-mq/troupe/actors/security/authz"
 	"github.com/troupe-mq/troupe/protocol"
@@ -286,8 +287,18 @@ func describeDelegationToken(c *Call) {
 		} else {
 			r.TokenDetails = c.describeTokens(request)
 		}
+
+		if clusterinfo.HasRemovalTag(&request.UnknownTags) && slices.ContainsFunc(request.Owners, c.mayHideTokensOf) {
+			r.UnknownTags.Set(clusterinfo.RemovalTag, nil)
+		}
 		c.Respond(r)
 	})
+}
+
+// mayHideTokensOf depends only on the client's permissions, so it does not reveal that a token exists.
+func (c *Call) mayHideTokensOf(o kmsg.DescribeDelegationTokenRequestOwner) bool {
+	owner := authz.Principal{Type: o.PrincipalType, Name: o.PrincipalName}
+	return owner != c.Principal() && !c.isAllowed(authz.DescribeTokens, authz.User, owner.String())
 }
 
 func (c *Call) describeTokens(

@@ -132,6 +132,9 @@ func deleteACL(ctx context.Context, client *userClient, r *http.Request) (string
 
 	for _, result := range resp.Results {
 		err = cmp.Or(err, errorForCode(result.ErrorCode, result.ErrorMessage))
+		if len(result.MatchingACLs) == 0 {
+			err = cmp.Or(err, notFound("nothing was deleted, because this ACL does not exist"))
+		}
 		for _, match := range result.MatchingACLs {
 			err = cmp.Or(err, errorForCode(match.ErrorCode, match.ErrorMessage))
 		}

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/troupe-mq/troupe/actors/client/adminclient"
 	"github.com/troupe-mq/troupe/actors/security/rulecheck"
 	"github.com/troupe-mq/troupe/protocol/configdef"
 )
@@ -204,9 +205,6 @@ func parseQuotaChange(r *http.Request, e kadm.ClientQuotaEntity) (kadm.AlterClie
 }
 
 func alterQuota(ctx context.Context, client *userClient, entry kadm.AlterClientQuotaEntry) (string, error) {
-	results, err := client.AlterClientQuotas(ctx, []kadm.AlterClientQuotaEntry{entry})
-	for _, result := range results {
-		err = cmp.Or(err, withBrokerMessage(result.Err, result.ErrMessage))
-	}
-	return quotasURL, err
+	message, err := client.AlterQuota(ctx, adminclient.AlterOptions{RemovalsMustMatch: true}, entry)
+	return quotasURL, withBrokerMessage(err, message)
 }

@@ -143,7 +143,7 @@ func formatSynonyms(all []kadm.ConfigSynonym) string {
 func (o *configsOptions) alterResource(
 	ctx context.Context, r *session, entity *entityType, changes []kadm.AlterConfig,
 ) error {
-	altered, err := r.admin.AlterConfigs(ctx, false, changes, entity.resource, o.names[0])
+	altered, err := r.admin.AlterConfigs(ctx, adminclient.AlterOptions{}, changes, entity.resource, o.names[0])
 	for _, a := range altered {
 		if a.Err != nil {
 			return cli.Failure{Err: cli.DescribedError(a.Err, a.ErrMessage)}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/troupe-mq/troupe/actors/component/clusterinfo"
 	"github.com/troupe-mq/troupe/actors/security/rulecheck"
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
 )
@@ -148,10 +149,27 @@ func nilIfEmpty(part string) *string {
 }
 
 // Find returns the distinct ACLs that match any filter.
-func Find(ctx context.Context, r kmsg.Requestor, filters []ACL) (found []ACL, err error) {
+func Find(ctx context.Context, r kmsg.Requestor, filters []ACL) ([]ACL, error) {
+	return find(ctx, r, filters, kmsg.Tags{})
+}
+
+// PlanDeletion returns the results that Delete would have. Unlike Find, it makes a Troupe broker
+// catch up with the cluster first.
+func PlanDeletion(ctx context.Context, r kmsg.Requestor, filters []ACL) (results []Result, err error) {
+	var tags kmsg.Tags
+	tags.Set(clusterinfo.RemovalTag, nil)
+
+	found, err := find(ctx, r, filters, tags)
+	for _, a := range found {
+		results = append(results, Result{ACL: a})
+	}
+	return results, err
+}
+
+func find(ctx context.Context, r kmsg.Requestor, filters []ACL, tags kmsg.Tags) (found []ACL, err error) {
 	matches := make([][]ACL, len(filters))
 	err = cli.ForEach(ctx, cli.ConcurrentRequests, nil, filters, func(ctx context.Context, i int, f ACL) (err error) {
-		matches[i], err = describe(ctx, r, f)
+		matches[i], err = describe(ctx, r, f, tags)
 		return err
 	})
 	if err != nil {
@@ -169,8 +187,9 @@ func Find(ctx context.Context, r kmsg.Requestor, filters []ACL) (found []ACL, er
 }
 
 // describe returns the ACLs that match f. DescribeACLs accepts only one filter.
-func describe(ctx context.Context, r kmsg.Requestor, f ACL) (found []ACL, err error) {
+func describe(ctx context.Context, r kmsg.Requestor, f ACL, tags kmsg.Tags) (found []ACL, err error) {
 	req := kmsg.NewPtrDescribeACLsRequest()
+	req.UnknownTags = tags
 	req.ResourceType = cmp.Or(f.Kind, kmsg.ACLResourceTypeAny)
 	req.ResourceName = nilIfEmpty(f.Name)
 	req.ResourcePatternType = cmp.Or(f.Pattern, kmsg.ACLResourcePatternTypeAny)
@@ -239,4 +258,34 @@ func Delete(ctx context.Context, r kmsg.Requestor, filters []ACL) (results []Res
 		}
 	}
 	return results, nil
+}
+
+// Unmatched returns the principals, hosts and resource names of the filters that no result has.
+// It does not require every combination of them to match.
+func Unmatched(filters []ACL, results []Result) (unmatched []string) {
+	type part struct {
+		name       string
+		permission kmsg.ACLPermissionType // of a principal
+		kind       kmsg.ACLResourceType   // of a resource
+	}
+	parts := func(a ACL) []part {
+		return []part{{name: a.Principal, permission: a.Permission}, {name: a.Host}, {name: a.Name, kind: a.Kind}}
+	}
+
+	seen := map[part]bool{}
+	for _, r := range results {
+		for _, p := range parts(r.ACL) {
+			seen[p] = true
+		}
+	}
+
+	for _, f := range filters {
+		for _, p := range parts(f) {
+			if p.name != "" && !seen[p] {
+				seen[p] = true
+				unmatched = append(unmatched, p.name)
+			}
+		}
+	}
+	return unmatched
 }

@@ -61,6 +61,8 @@ func (r aclRow) sortKey() []string {
 	return []string{r.Resource, r.Name, r.Pattern, r.Principal, r.Host, r.Operation, r.Permission}
 }
 
+func (r aclRow) compare(other aclRow) int { return slices.Compare(r.sortKey(), other.sortKey()) }
+
 func lowerName(v interface{ String() string }) string { return strings.ToLower(v.String()) }
 
 // ACLSpec describes the ACLs to create or match. It is set from flags or decoded from YAML.
@@ -164,20 +166,6 @@ func (a *ACLSpec) toFilters() ([]acls.ACL, error) {
 	return s.ACLs(), err
 }
 
-func findACLRows(ctx context.Context, s *cli.Session, r *ACLSpec) (rows []aclRow, err error) {
-	filters, err := r.toFilters()
-	if err != nil {
-		return nil, err
-	}
-
-	all, err := acls.Find(ctx, s.Seed(), filters)
-	for _, a := range all {
-		rows = append(rows, newACLRow(a, nil))
-	}
-	slices.SortFunc(rows, func(a, b aclRow) int { return slices.Compare(a.sortKey(), b.sortKey()) })
-	return rows, err
-}
-
 func aclListCommand(t *cli.Tool) *cobra.Command {
 	r := &ACLSpec{}
 	c := &cobra.Command{
@@ -186,10 +174,20 @@ func aclListCommand(t *cli.Tool) *cobra.Command {
 		Short:   "List ACLs that match the given filters",
 		Args:    cobra.NoArgs,
 		RunE: t.WithSession(func(ctx context.Context, s *cli.Session, _ []string) error {
-			rows, err := findACLRows(ctx, s, r)
+			filters, err := r.toFilters()
 			if err != nil {
 				return err
 			}
+			found, err := acls.Find(ctx, s.Seed(), filters)
+			if err != nil {
+				return err
+			}
+
+			var rows []aclRow
+			for _, a := range found {
+				rows = append(rows, newACLRow(a, nil))
+			}
+			slices.SortFunc(rows, aclRow.compare)
 			return s.PrintRows(rows)
 		}),
 	}
@@ -246,34 +244,52 @@ func printACLResults(s *cli.Session, results []acls.Result) error {
 
 func aclDeleteCommand(t *cli.Tool) *cobra.Command {
 	r, a := &ACLSpec{}, cli.Approval{}
+	var ifExists bool
 	c := &cobra.Command{
 		Use: "delete", Aliases: []string{"rm"}, Short: "Delete ACLs that match the given filters", Args: cobra.NoArgs,
 		Example: "  troupe acl delete --allow alice            # preview the matching ACLs\n  troupe acl delete --allow alice --yes",
 		RunE: t.WithSession(func(ctx context.Context, s *cli.Session, _ []string) error {
-			rows, err := findACLRows(ctx, s, r)
-			if err != nil {
-				return err
-			}
-			if len(rows) == 0 {
-				s.Notef("no ACL matches these filters; `troupe acl list` shows the others")
-			}
-			if a.PlanOnly() {
-				return errors.Join(s.PrintRows(rows), a.FinishPlan())
-			}
-
 			filters, err := r.toFilters()
 			if err != nil {
 				return err
 			}
-			results, err := acls.Delete(ctx, s.Seed(), filters)
+
+			run := acls.Delete
+			if a.PlanOnly() {
+				run = acls.PlanDeletion
+			}
+			results, err := run(ctx, s.Seed(), filters)
 			if err != nil {
 				return err
 			}
-			return printACLResults(s, results)
+
+			slices.SortFunc(results, func(a, b acls.Result) int {
+				return newACLRow(a.ACL, nil).compare(newACLRow(b.ACL, nil))
+			})
+			err = printACLResults(s, results)
+			if !ifExists {
+				err = errors.Join(err, checkFiltersMatch(filters, results))
+			}
+			if a.PlanOnly() {
+				return errors.Join(err, a.FinishPlan())
+			}
+			return err
 		}),
 	}
 
 	r.addFlags(c)
 	a.AddFlags(c)
+	cli.AddIfExistsFlag(c, &ifExists)
 	return c
+}
+
+// checkFiltersMatch returns an error unless every name in the filters has selected an ACL.
+func checkFiltersMatch(filters []acls.ACL, results []acls.Result) error {
+	if len(results) == 0 {
+		return cli.Failf("no ACL matches these filters: %s", cli.NoMatchHint)
+	}
+	if unmatched := acls.Unmatched(filters, results); len(unmatched) > 0 {
+		return cli.Failf("no ACL matches these filters for %q: %s", unmatched, cli.NoMatchHint)
+	}
+	return nil
 }

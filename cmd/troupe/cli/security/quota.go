@@ -1,7 +1,6 @@
 package security
 
 import (
-	"cmp"
 	"context"
 	"strconv"
 	"strings"
@@ -127,7 +126,7 @@ func quotaAlterCommand(t *cli.Tool) *cobra.Command {
 
 			for _, c := range changes {
 				op := kadm.AlterClientQuotaOp{Key: c.Name, Remove: c.Value == nil}
-				if op.Remove && !kafkaquota.IsKind(op.Key) { // Brokers accept the removal of any name.
+				if op.Remove && !kafkaquota.IsKind(op.Key) { // Brokers can accept the removal of any name.
 					return cli.Usagef("--unset: unknown quota %q", op.Key)
 				}
 				if c.Value != nil {
@@ -142,21 +141,8 @@ func quotaAlterCommand(t *cli.Tool) *cobra.Command {
 				return cli.UsageError(err)
 			}
 
-			alter := s.Admin.AlterClientQuotas
-			if dryRun {
-				alter = s.Admin.ValidateAlterClientQuotas
-			}
-			all, err := alter(ctx, []kadm.AlterClientQuotaEntry{entry})
-			if err != nil {
-				return err
-			}
-
-			var results []cli.Result
-			for _, a := range all {
-				results = append(results, cli.NewResult(cmp.Or(entityName(a.Entity), "quota"),
-					cli.IfElse(dryRun, "would be altered", "altered"), a.Err, a.ErrMessage))
-			}
-			return s.PrintResults(results)
+			message, err := s.Admin.AlterQuota(ctx, f.Options(dryRun), entry)
+			return s.PrintResults([]cli.Result{cli.AlterResult(entityName(entry.Entity), dryRun, err, message)})
 		}),
 	}
 

@@ -3,13 +3,15 @@ package security
 import (
 	"context"
 	"encoding/base64"
+	"errors"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/troupe-mq/troupe/actors/client/adminclient"
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
 )
 
@@ -149,9 +151,11 @@ func tokenListCommand(t *cli.Tool) *cobra.Command {
 	return c
 }
 
-// applyToTokens calls do for each token ID and collects the results.
+// applyToTokens calls do for each token ID and collects the results. Unless ifExists is set, an
+// unknown token is a failure.
 func applyToTokens(
-	ctx context.Context, s *cli.Session, ids []string, do func(context.Context, kadm.DelegationToken) (string, error),
+	ctx context.Context, s *cli.Session, ids []string, ifExists bool,
+	do func(context.Context, kadm.DelegationToken) (string, error),
 ) ([]cli.Result, error) {
 	all, err := s.Admin.DescribeDelegationTokens(ctx)
 	if err != nil {
@@ -166,6 +170,9 @@ func applyToTokens(
 	progress := s.NewProgress("processed", len(ids), "tokens")
 	return cli.Map(ctx, cli.ConcurrentRequests, progress, ids, func(ctx context.Context, id string) cli.Result {
 		d, ok := known[id]
+		if !ok && ifExists {
+			return cli.Result{Name: id, Result: "not found or not accessible"}
+		}
 		if !ok {
 			return cli.Result{
 				Name:  id,
@@ -186,7 +193,7 @@ func tokenRenewCommand(t *cli.Tool) *cobra.Command {
 				until, err := s.Admin.RenewDelegationToken(ctx, d.HMAC, lifetime)
 				return "expires " + cli.FormatCell(until), err
 			}
-			results, err := applyToTokens(ctx, s, args, renew)
+			results, err := applyToTokens(ctx, s, args, false, renew)
 			if err != nil {
 				return err
 			}
@@ -200,6 +207,7 @@ func tokenRenewCommand(t *cli.Tool) *cobra.Command {
 func tokenExpireCommand(t *cli.Tool) *cobra.Command {
 	var a cli.Approval
 	var owners []string
+	var ifExists bool
 	c := &cobra.Command{
 		Use:     "expire [ID…]",
 		Aliases: []string{"rm", "delete"},
@@ -212,30 +220,17 @@ func tokenExpireCommand(t *cli.Tool) *cobra.Command {
 			}
 			return nil
 		},
-		RunE: t.WithSession(func(ctx context.Context, s *cli.Session, ids []string) (err error) {
-			var results []cli.Result
-			if len(ids) > 0 {
-				results, err = applyToTokens(ctx, s, ids,
-					func(ctx context.Context, d kadm.DelegationToken) (string, error) {
-						return expireToken(ctx, s, &a, d)
-					})
-			} else {
-				results, err = expireUserTokens(ctx, s, &a, parsePrincipals(owners))
+		RunE: t.WithSession(func(ctx context.Context, s *cli.Session, ids []string) error {
+			if len(owners) > 0 {
+				return expireByOwner(ctx, s, &a, parsePrincipals(owners), ifExists)
 			}
 
+			expire := func(ctx context.Context, d kadm.DelegationToken) (string, error) {
+				return expireToken(ctx, s, &a, d)
+			}
+			results, err := applyToTokens(ctx, s, ids, ifExists, expire)
 			if err != nil {
 				return err
-			}
-
-			// Brokers omit the tokens that the caller may not describe, so an empty list is
-			// conclusive only for a super user. The command must succeed for that user, because
-			// revocation scripts run it whether or not tokens exist.
-			if len(results) == 0 {
-				const message = "found no token to expire: check the name, and that you have describe_tokens on that user"
-				if !mayBeSuperUser(ctx, s) {
-					return cli.Failf(message)
-				}
-				s.Notef(message)
 			}
 			return s.PrintOutcome(a, results...)
 		}),
@@ -243,16 +238,34 @@ func tokenExpireCommand(t *cli.Tool) *cobra.Command {
 
 	addPrincipalsFlag(c.Flags(), &owners, "owner", "expire all tokens that these users own or created")
 	a.AddFlags(c)
+	cli.AddIfExistsFlag(c, &ifExists)
 	return c
 }
 
-// mayBeSuperUser reports whether the caller has ClusterAction. No Kafka API identifies a super
-// user, but ordinary users do not need that permission.
-func mayBeSuperUser(ctx context.Context, s *cli.Session) bool {
-	request := kmsg.NewPtrDescribeClusterRequest()
-	request.IncludeClusterAuthorizedOperations = true
-	cluster, err := request.RequestWith(ctx, s.Admin.Raw)
-	return err == nil && cluster.ClusterAuthorizedOperations&(1<<kmsg.ACLOperationClusterAction) != 0
+// expireByOwner expires the users' tokens, and fails for each user who has none. ifExists does not
+// excuse a list that may be incomplete, because the user's tokens could remain valid.
+func expireByOwner(ctx context.Context, s *cli.Session, a *cli.Approval, users []kadm.Principal, ifExists bool) error {
+	tokens, err := s.Admin.ListUserTokens(ctx, users...)
+	if err != nil {
+		return err
+	}
+	errs := []error{s.PrintOutcome(*a, expireUserTokens(ctx, s, a, tokens)...)}
+
+	remedy := cli.NoMatchHint
+	if tokens.MayBeIncomplete {
+		remedy = "you need describe_tokens on a user to find all of its tokens"
+	}
+	for _, user := range users {
+		name := cli.Sanitize(formatPrincipal(user))
+		hasToken := slices.ContainsFunc(tokens.Held, func(t kadm.DelegationToken) bool { return adminclient.Holds(user, t) })
+		switch {
+		case hasToken && tokens.MayBeIncomplete:
+			s.Notef("%s may have further tokens: %s", name, remedy)
+		case !hasToken && (!ifExists || tokens.MayBeIncomplete):
+			errs = append(errs, cli.Failf("found no token of %s: %s", name, remedy))
+		}
+	}
+	return errors.Join(errs...)
 }
 
 // expireToken expires a token unless only a plan is requested, and returns the result text.
@@ -264,11 +277,8 @@ func expireToken(ctx context.Context, s *cli.Session, a *cli.Approval, d kadm.De
 }
 
 // expireUserTokens expires the tokens that users hold, and warns of those that they can only renew.
-func expireUserTokens(
-	ctx context.Context, s *cli.Session, a *cli.Approval, users []kadm.Principal,
-) ([]cli.Result, error) {
-	held, renewable, err := s.Admin.UserTokens(ctx, users...)
-	for _, d := range renewable {
+func expireUserTokens(ctx context.Context, s *cli.Session, a *cli.Approval, tokens adminclient.UserTokens) []cli.Result {
+	for _, d := range tokens.Renewable {
 		s.Notef("token %s of %s was not expired, but the user is a renewer and may know its secret",
 			cli.Sanitize(d.TokenID), cli.Sanitize(formatPrincipal(d.Owner)))
 	}
@@ -277,5 +287,6 @@ func expireUserTokens(
 		action, err := expireToken(ctx, s, a, d)
 		return cli.NewResult(d.TokenID, action, err, "")
 	}
-	return cli.Map(ctx, cli.ConcurrentRequests, s.NewProgress("processed", len(held), "tokens"), held, expire), err
+	progress := s.NewProgress("processed", len(tokens.Held), "tokens")
+	return cli.Map(ctx, cli.ConcurrentRequests, progress, tokens.Held, expire)
 }

@@ -214,12 +214,13 @@ func ExpireDeletedUserTokens(
 		return nil, nil
 	}
 
-	results, err := expireUserTokens(ctx, s, a, deleted)
+	tokens, err := s.Admin.ListUserTokens(ctx, deleted...)
+	results := expireUserTokens(ctx, s, a, tokens)
 	for i := range results {
 		results[i].Name = "token " + results[i].Name
 	}
 
-	const hint = "run `troupe token expire --owner NAME`"
+	const hint = "run `troupe token expire --owner NAME --if-exists`"
 	switch {
 	case err == nil || errors.Is(err, kerr.DelegationTokenAuthDisabled):
 		return results, nil

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/troupe-mq/troupe/actors/client/adminclient"
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
 	"github.com/troupe-mq/troupe/protocol/configdef"
 )
@@ -219,14 +220,21 @@ func configAlterCommand(t *cli.Tool) *cobra.Command {
 // ConfigFlags holds the flags that describe incremental configuration changes.
 type ConfigFlags struct {
 	Set, Unset []string
+	ifExists   bool
 }
 
-// AddFlags adds --set and --unset to c.
+// AddFlags adds --set, --unset and --if-exists to c.
 func (f *ConfigFlags) AddFlags(c *cobra.Command) {
 	c.Flags().StringArrayVarP(&f.Set, "set", "s", nil,
 		"setting to change, as name=value, with units such as 7d or 10GiB; "+
 			"name+=value and name-=value add or remove a list item")
 	c.Flags().StringArrayVar(&f.Unset, "unset", nil, "setting to reset to its default")
+	cli.AddIfExistsFlag(c, &f.ifExists)
+}
+
+// Options returns the options for a request with the changes.
+func (f *ConfigFlags) Options(dryRun bool) adminclient.AlterOptions {
+	return adminclient.AlterOptions{ValidateOnly: dryRun, RemovalsMustMatch: !f.ifExists}
 }
 
 // ParseConfigChanges converts --set and --unset values to incremental operations, whose values
@@ -294,13 +302,14 @@ func (f *alterFlags) run(ctx context.Context, s *cli.Session, kind string, names
 		a.AutoApprove()
 	}
 
+	options := f.changes.Options(a.PlanOnly())
 	if kind == "topic" && len(risks) > 0 {
-		err = alterTopicsWithPreview(ctx, s, names, all, risks, a.PlanOnly())
+		err = alterTopicsWithPreview(ctx, s, names, all, risks, options)
 	} else {
 		for _, name := range slices.Sorted(maps.Keys(risks)) {
 			noteRisks(s, name, risks[name])
 		}
-		err = alterResources(ctx, s, kind, names, all, a.PlanOnly())
+		err = alterResources(ctx, s, kind, names, all, options)
 	}
 	if err != nil || !a.PlanOnly() {
 		return err
@@ -314,8 +323,8 @@ var definitions = map[string]func(name string) *configdef.Setting{
 	"client-metrics": configdef.ClientMetrics,
 }
 
-// checkUnsetNames rejects a setting that neither Troupe nor any of the resources has. Brokers
-// accept the removal of any name.
+// checkUnsetNames rejects a setting that neither Troupe nor any of the resources has. With
+// --if-exists or on Kafka, brokers accept the removal of any name.
 func checkUnsetNames(ctx context.Context, s *cli.Session, kind string, names, unset []string) error {
 	lookup, known := definitions[kind]
 	if !known {
@@ -356,7 +365,8 @@ func NoteIneffectiveSettings(s *cli.Session, kind string, changes []kadm.AlterCo
 // alterResources applies changes incrementally, preserving all other settings, and prints the
 // results.
 func alterResources(
-	ctx context.Context, s *cli.Session, kind string, names []string, changes []kadm.AlterConfig, dryRun bool,
+	ctx context.Context, s *cli.Session, kind string, names []string, changes []kadm.AlterConfig,
+	o adminclient.AlterOptions,
 ) error {
 	if kind == "broker" {
 		ids, err := parseBrokerIDs(names)
@@ -369,18 +379,14 @@ func alterResources(
 		}
 	}
 
-	altered, err := s.Admin.AlterConfigs(ctx, dryRun, changes, resourceTypes[kind], names...)
+	altered, err := s.Admin.AlterConfigs(ctx, o, changes, resourceTypes[kind], names...)
 	if err != nil {
 		return err
 	}
 
 	var results []cli.Result
 	for _, r := range altered {
-		results = append(results, alterResult(r.Name, dryRun, r.Err, r.ErrMessage))
+		results = append(results, cli.AlterResult(cmp.Or(r.Name, "all"), o.ValidateOnly, r.Err, r.ErrMessage))
 	}
 	return s.PrintResults(results)
-}
-
-func alterResult(name string, dryRun bool, err error, message string) cli.Result {
-	return cli.NewResult(cmp.Or(name, "all"), cli.IfElse(dryRun, "would be altered", "altered"), err, message)
 }

@@ -48,15 +48,15 @@ func noteRisks(s *cli.Session, name string, risks []string) {
 	}
 }
 
-// alterTopicsWithPreview prints the records that the valid changes delete. Unless planOnly is set,
+// alterTopicsWithPreview prints the records that the valid changes delete. Unless o only validates,
 // it then applies these changes to the topics that are still as previewed.
 func alterTopicsWithPreview(
 	ctx context.Context, s *cli.Session, names []string, changes []kadm.AlterConfig, risks map[string][]string,
-	planOnly bool,
+	o adminclient.AlterOptions,
 ) error {
 	var all []*adminclient.TopicChange
 	for _, name := range names {
-		all = append(all, &adminclient.TopicChange{Topic: name, Configs: changes})
+		all = append(all, &adminclient.TopicChange{Topic: name, Configs: changes, RemovalsMustMatch: o.RemovalsMustMatch})
 	}
 	if err := s.Admin.AlterTopics(ctx, true, all...); err != nil {
 		return err
@@ -68,7 +68,7 @@ func alterTopicsWithPreview(
 		noteRisks(s, c.Topic, append(risks[c.Topic], DescribeCleanup(c)...))
 	}
 
-	if !planOnly && len(valid) > 0 {
+	if !o.ValidateOnly && len(valid) > 0 {
 		if err := s.Admin.AlterTopics(ctx, false, valid...); err != nil {
 			return err
 		}
@@ -76,7 +76,7 @@ func alterTopicsWithPreview(
 
 	var results []cli.Result
 	for _, c := range all {
-		results = append(results, alterResult(c.Topic, planOnly, c.Err, c.ErrMessage))
+		results = append(results, cli.AlterResult(c.Topic, o.ValidateOnly, c.Err, c.ErrMessage))
 	}
 	return s.PrintResults(results)
 }

@@ -403,6 +403,8 @@ func (l *imageLoader) discardIneffective() {
 				l.addErrorf("in a variable name, write an underscore as __ and a hyphen as ___, as in " +
 					"KAFKA_LISTENER_NAME_SASL__SSL_SCRAM___SHA___256_SASL_JAAS_CONFIG")
 			}
+		case l.variables[name] == "" && resemblesRetentionSetting(name): // in a mounted file
+			l.rejectRetentionSetting(name, imageSource)
 		default:
 			unknown = append(unknown, l.label(name))
 		}

@@ -17,7 +17,7 @@ func isProperties(path string) bool { return strings.HasSuffix(path, ".propertie
 
 // loadProperties loads a Kafka server.properties file, translating settings that have a different
 // name in Troupe. Unknown settings only cause a warning, so that Troupe can start with an existing
-// Kafka configuration. Unknown security settings are errors.
+// Kafka configuration. Unknown security and retention settings are errors.
 func (r *resolver) loadProperties(path string) {
 	values, err := javaprops.ReadFile(path)
 	if err != nil {
@@ -39,6 +39,8 @@ func (r *resolver) applyProperties(values map[string]string, path string) {
 			r.setFromFile(name, values[name], path)
 		} else if resemblesSecuritySetting(name) {
 			r.rejectSecuritySetting(name, path)
+		} else if resemblesRetentionSetting(name) {
+			r.rejectRetentionSetting(name, path)
 		} else {
 			unused = append(unused, name)
 		}

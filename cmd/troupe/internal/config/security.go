@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"github.com/troupe-mq/troupe/actors/broker/startup"
-	"github.com/troupe-mq/troupe/cmd/troupe/internal/suggest"
 	"github.com/troupe-mq/troupe/protocol/configdef"
 )
 
@@ -16,11 +15,8 @@ var serviceVariable = regexp.MustCompile(`_(SERVICE_HOST|PORT)(_|$)`)
 // resemblesSecuritySetting reports whether an unknown name is in a security namespace or is a misspelling of a
 // security setting. Ignoring such a name could leave the node unprotected.
 func resemblesSecuritySetting(name string) bool {
-	const maxTypos = 2
 	name = strings.ToLower(name)
-	near := func(known string) bool {
-		return configdef.IsSecurityName(known) && suggest.EditDistance(name, known) <= maxTypos
-	}
+	near := func(known string) bool { return configdef.IsSecurityName(known) && isNear(name, known) }
 
 	return configdef.IsSecurityName(name) ||
 		slices.ContainsFunc(Settings, func(s Setting) bool { return near(s.Name) }) ||

@@ -7,7 +7,7 @@ import (
 	"github.com/troupe-mq/troupe/protocol/configdef"
 )
 
-func TestSecuritySettingsFailClosed(t *testing.T) {
+func TestSecurityAndRetentionSettingsFailClosed(t *testing.T) {
 	for _, c := range []struct{ line, variable, wantError string }{
 		{line: "authoriser.class.name=x", wantError: "unsupported security"},
 		{line: "Authorizer.class.name=x", wantError: "unsupported security"},
@@ -19,6 +19,12 @@ func TestSecuritySettingsFailClosed(t *testing.T) {
 		{line: "listener.name.external.ssl.client.auth=required"},
 		{line: "admin.token="},
 		{line: "vendor.plugin.threads=3"},
+		{line: "log.retention.hour=-1", wantError: "unknown retention"},
+		{line: "log.retension.days=30", wantError: "unknown retention"},
+		{line: "retention.ms=-1", wantError: "unknown retention"},
+		{line: "log.cleaner.delete.retention.m=1", wantError: "unknown retention"},
+		{line: "log.retention.hours=-1"},
+		{line: "cruise.control.metrics.topic.retention.ms=1"},
 		{variable: "TROUPE_ADMIN_SERVICE_HOST=10.0.0.1"},
 		{variable: "TROUPE_SSL_PORT_9093_TCP=tcp://10.0.0.1:9093"},
 	} {

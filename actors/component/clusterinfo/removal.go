@@ -1,0 +1,19 @@
+package clusterinfo
+
+import "github.com/twmb/franz-go/pkg/kmsg"
+
+// RemovalTag is an empty private tagged field with which a client learns that a removal matches
+// nothing. Kafka accepts such a removal, and ignores the tag.
+//
+//   - IncrementalAlterConfigs request resource, AlterClientQuotas request entry: the change fails
+//     with RESOURCE_NOT_FOUND if it removes a setting, list item or quota that does not exist.
+//   - DescribeACLs request: the response includes all committed changes, as a deletion would.
+//   - DescribeDelegationToken request and response: the response has it if the client may not
+//     describe all tokens of the requested owners.
+const RemovalTag = 29340
+
+// HasRemovalTag reports whether tags contains RemovalTag.
+func HasRemovalTag(tags *kmsg.Tags) bool {
+	_, found := findTag(tags, RemovalTag)
+	return found
+}
