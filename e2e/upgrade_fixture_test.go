@@ -277,6 +277,7 @@ var volatileFields = []string{
 
 	// A node measures the usage of topics in memory.
 	"bytes", "full_bytes", "last_write", "last_read", "reads_known_since", "usage_incomplete", "writers", "readers",
+	"never_written", "clients_incomplete",
 }
 
 // flattenJSON returns the scalars and the array lengths in a sequence of JSON values, by path. It

@@ -43,7 +43,11 @@ func TestConsoleNamesClientsOfTopic(t *testing.T) {
 	checkContains(t, getPage(t, b, "/console/topics/busy/delete"),
 		"active writers: User:ANONYMOUS ("+escaped, "groups and their lag: billing (1 offset), nightly (0 offsets)<")
 
+	checkContains(t, getPage(t, b, "/console/topics/unused"), "No writers found", "<dt>last write</dt><dd>none<")
+	checkContains(t, getPage(t, b, "/console/topics/unused/delete"), "last write: none; last read: none in the last")
+
 	page := getPage(t, b, "/console/topics?sort=last-write")
+	checkContains(t, page, "local size")
 	if strings.Index(page, "topics/unused") > strings.Index(page, "topics/busy") {
 		t.Errorf("the unused topic is not first:\n%s", page)
 	}

@@ -6,7 +6,7 @@
 //   - rate: the rate of a counter that advances in steps.
 //   - backlog: the rate and the expected time of catch-ups, rebuilds and moves.
 //   - history, lagtrend and tracebuffer: recent samples, events and spans.
-//   - traffic: the load of each client, the use of each topic, and disk forecasts.
+//   - traffic: the load of each client, the use of each topic, and the growth of disks.
 //   - clusterhealth and diagnosis: the rules that turn node reports into problems and their causes.
 //   - dashboards: the panels and queries of the dashboards.
 //

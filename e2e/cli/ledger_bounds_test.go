@@ -24,9 +24,8 @@ func (b bounds) plus(c bounds) bounds { return bounds{low: b.low + c.low, high: 
 
 func (b bounds) minus(c bounds) bounds { return bounds{low: b.low - c.high, high: b.high - c.low} }
 
-func (b bounds) times(factor float64) bounds {
-	return bounds{low: b.low * factor, high: b.high * factor}
-}
+// or returns the bounds of a figure that is one of two figures.
+func (b bounds) or(c bounds) bounds { return bounds{low: min(b.low, c.low), high: max(b.high, c.high)} }
 
 // atLeast returns the bounds of the greater of two figures.
 func (b bounds) atLeast(c bounds) bounds {

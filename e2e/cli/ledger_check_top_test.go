@@ -21,7 +21,7 @@ func (l *ledger) checkTop(user string, interval time.Duration, reports int) {
 			f.expect("at", run.unixSeconds())
 			f.at.begin = time.UnixMilli(int64(1000 * sampled))
 
-			l.checkTopTopics(f, l.commandAveraging(run.begin))
+			l.checkTopTopics(f)
 			l.checkTopGroups(f, l.commandAveraging(run.begin))
 			l.checkTotalsSince(f)
 			l.checkTopClients(f)
@@ -29,17 +29,13 @@ func (l *ledger) checkTop(user string, interval time.Duration, reports int) {
 	}
 }
 
-func (l *ledger) checkTopTopics(report figures, a averaging) {
+func (l *ledger) checkTopTopics(report figures) {
 	missing := maps.Clone(l.topics)
 	report.each("topics", func(f figures) {
 		topic := l.topics[f.text("topic")]
 		delete(missing, topic.name)
 
-		var rate bounds
-		for _, p := range topic.partitions {
-			rate = rate.plus(p.offsets.rate(f.at, a))
-		}
-		f.expect("produced_per_second", rate.within(0.05))
+		f.expect("produced_per_second", l.topicRate(topic, f.at).within(0.05))
 		f.expect("partitions", exactly(len(topic.partitions)))
 		l.checkHealth(f, topic, "leaderless")
 	})
@@ -52,9 +48,14 @@ func (l *ledger) checkTopGroups(report figures, a averaging) {
 		g := l.groups[f.text("group")]
 		delete(missing, g.name)
 
-		consumed, produced := g.rates(f.at, a)
+		consumed, produced := l.topRates(g, f.at, a)
 		lag, shrinking := g.lag(f.at), consumed.minus(produced)
 		f.expect("lag", lag)
+		if g.isStalled(f.at) && f.fields["consumed_per_second"] == nil {
+			f.expectNone("consumed_per_second")
+			f.expectNone("catch_up_time")
+			return
+		}
 		f.expect("consumed_per_second", consumed.within(0.05))
 
 		mayNotCatchUp := lag.low == 0 || consumed.low <= 1.1*produced.high

@@ -48,6 +48,7 @@ func (l *ledger) checkTopicDescribe() {
 		isPartial := f.fields["usage_incomplete"] == true
 		l.checkUsage(f, topic)
 		f.exempt("they are settings", "configs")
+		f.exempt("the lists of clients are compared with each node's start", "clients_incomplete")
 
 		f.each("partitions", func(row figures) {
 			p := topic.partitions[int(row.take("partition").(float64))]
@@ -70,17 +71,15 @@ func (l *ledger) checkTopicDescribe() {
 }
 
 func (l *ledger) checkUsage(f figures, topic *topicLog) {
-	var size, fullSize bounds
+	var size bounds
 	for _, p := range topic.partitions {
-		full := p.size(f.at, l.arrivalDelay())
-		if !topic.compacted {
-			full = full.atLeast(l.projectedRate(p, f.at).times(ledgerRetention.Seconds()))
-		}
 		size = size.plus(p.size(f.at, l.arrivalDelay()))
-		fullSize = fullSize.plus(full)
 	}
 	f.expect("bytes", size)
-	f.expect("full_bytes", fullSize)
+
+	if f.take("never_written") == true && topic.lastWrite != (period{}) && topic.lastWrite.end.Before(f.at.begin) {
+		f.errorf("never_written", "got true for a topic with records")
+	}
 
 	isPartial := f.take("usage_incomplete") == true
 	if isPartial {

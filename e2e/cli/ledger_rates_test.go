@@ -13,6 +13,7 @@ const (
 	rateWindow     = 15 * time.Second
 	commandSamples = time.Second      // of `top` and `explain lag`
 	nodeSamples    = 10 * time.Second // of the clients' traffic
+	burstExpiry    = 2 * time.Minute  // of the rate of a single burst
 )
 
 // averaging describes the periods over which a rate can be averaged. They have no maximum length,
@@ -46,16 +47,21 @@ func (t tally) rate(at period, a averaging) bounds {
 		b.low = min(b.low, growth.low/(short+short/20).Seconds())
 	}
 
-	// A rate persists until the next increment is overdue.
+	// A rate persists until the next increment is overdue. That of a single burst then declines.
 	expiry := t.longestPause() + rateWindow + 2*a.precision
 	for last := range t {
-		if at.begin.Sub(t[last].end) > expiry {
+		age, window := at.begin.Sub(t[last].end), a.minWindow
+		if age > expiry+burstExpiry {
 			continue
 		}
+		if age > expiry {
+			window = max(window, age-2*a.precision)
+		}
+
 		growth := 0.0
 		for _, first := range slices.Backward(t[:last+1]) {
 			growth += first.amount
-			b.high = max(b.high, growth/max(t[last].begin.Sub(first.end), a.minWindow).Seconds())
+			b.high = max(b.high, growth/max(t[last].begin.Sub(first.end), window).Seconds())
 		}
 	}
 	return b
@@ -98,9 +104,32 @@ func (l *ledger) commandAveraging(begin time.Time) averaging {
 	return averaging{earliest: begin, minWindow: rateWindow / 2, precision: commandSamples + l.delay}
 }
 
+// nodeAveraging applies to the rates that the nodes measure.
+func (l *ledger) nodeAveraging() averaging {
+	return averaging{earliest: l.began, minWindow: rateWindow, precision: nodeSamples + l.delay}
+}
+
+// topicRate returns the rate of a topic. It counts the clients' records, which a node spreads over
+// their throttle time, or the offsets of the logs if no node knows a writer.
+func (l *ledger) topicRate(topic *topicLog, at period) (rate bounds) {
+	a := l.nodeAveraging()
+	a.minWindow = rateWindow / 2
+	for _, p := range topic.partitions {
+		rate = rate.plus(p.offsets.rate(at, a))
+	}
+
+	var records bounds
+	for _, c := range l.clients {
+		if written := c.written[topic.name]; written != nil {
+			records = records.plus(l.trafficRate(c, written.records, at, l.stopped != 0))
+		}
+	}
+	return rate.or(records)
+}
+
 // trafficRate returns a rate of a client. Each node averages each topic separately.
 func (l *ledger) trafficRate(c *meteredClient, t tally, at period, isPartial bool) (rate bounds) {
-	a := averaging{earliest: l.began, minWindow: rateWindow, precision: nodeSamples + l.delay}
+	a := l.nodeAveraging()
 	if len(c.throttleMS) > 0 && len(t) > 0 {
 		rate = t.throttledRate(c.throttleMS, a)
 	} else {
@@ -134,13 +163,6 @@ func (t tally) throttledRate(throttles tally, a averaging) bounds {
 	}
 }
 
-// projectedRate returns the bytes per second of a full size, as of the nodes' latest sample. It
-// needs a minute of samples, and includes pauses of up to an hour.
-func (l *ledger) projectedRate(p *partitionLog, at period) bounds {
-	at.begin = at.begin.Add(-nodeSamples - l.delay)
-	return p.bytes.rate(at, averaging{earliest: l.began, minWindow: time.Minute - nodeSamples, precision: time.Hour})
-}
-
 // trafficTotal returns a total of a client, which omits each node's traffic from before its start.
 func (l *ledger) trafficTotal(t tally, at period, isPartial bool) (total bounds) {
 	for node, started := range l.started {
@@ -169,4 +191,33 @@ func (g *groupLog) rates(at period, a averaging) (consumed, produced bounds) {
 	consumed = g.sum(func(p *groupPosition) bounds { return p.committed.rateBetweenSteps(at, a) })
 	produced = g.sum(func(p *groupPosition) bounds { return p.log.offsets.rate(at, a) })
 	return consumed, produced
+}
+
+// topRates is like rates for `top`, which takes the production from the nodes.
+func (l *ledger) topRates(g *groupLog, at period, a averaging) (consumed, produced bounds) {
+	topics := map[*topicLog]bool{}
+	consumed = g.sum(func(p *groupPosition) bounds {
+		topics[p.log.topic] = true
+		rate := p.committed.rateBetweenSteps(at, a)
+		if p.lag(period{begin: a.earliest, end: at.end}).low == 0 { // An average can also end without lag.
+			rate = rate.or(p.committed.rate(at, a))
+		}
+		return rate
+	})
+
+	for topic := range topics {
+		produced = produced.plus(l.topicRate(topic, at))
+	}
+	return consumed, produced
+}
+
+// isStalled reports whether the group has a lag in a partition without recent commits.
+func (g *groupLog) isStalled(at period) bool {
+	recently := averaging{earliest: at.begin.Add(-rateWindow)}
+	for _, p := range g.positions {
+		if p.lag(at).high > 0 && len(p.committed.observed(at, recently)) < 2 {
+			return true
+		}
+	}
+	return false
 }

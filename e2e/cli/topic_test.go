@@ -32,7 +32,7 @@ func testTopics(s shell) {
 		expect{
 			line: "topic list",
 			out: "TOPIC PARTITIONS REPLICAS LEADERLESS UNDER-REPLICATED " +
-				"SIZE FULL-SIZE LAST-WRITE LAST-READ more 1 3 0",
+				"LOCAL-SIZE LAST-WRITE LAST-READ more 1 3 0",
 		},
 		expect{line: "topic ls prices --format json", out: `"topic": "prices", "partitions": 2,`},
 		expect{line: "topic ls --format yaml", err: "--format must be text, json or awk", code: 2},

@@ -2,8 +2,10 @@ package cli
 
 import (
 	"context"
+	"crypto/rand"
 	"encoding/json"
 	"fmt"
+	"math"
 	"os"
 	"regexp"
 	"strings"
@@ -80,7 +82,7 @@ func TestTrafficNamesClientsOfAllNodes(t *testing.T) {
 		s.mustRun("", "produce unused a b")
 		s.mustRun("", "group reset audit --to start --topic unused --yes")
 		s.awaitOutput(expect{line: "group describe audit", out: "unused 0 0 2 2"})
-		s.awaitOutput(expect{line: "topic list unused -o json", out: `"last_read": null, "reads_known_since": "2`})
+		s.awaitOutput(expect{line: "topic list unused -o json", out: `"last_read": null, "never_written": false`})
 	})
 
 	t.Run("waiting consumer without a group", func(t *testing.T) {
@@ -112,7 +114,7 @@ func testTrafficGuide(s shell) {
 		"top --iterations 1": `CLIENTS\n(.*\n)+User:ANONYMOUS +importer `,
 		"topic describe orders": `WRITERS\n.*\nUser:ANONYMOUS +importer .*\n.* shop (.*\n)+` +
 			`READERS\n.*\n.* troupe/test `,
-		"topic list --sort last-read": `\nunused .* - +-\norders +3 +3 +0 +0 +9\d\dKiB +\S+ +2\S+Z +2\S+Z\n`,
+		"topic list --sort last-read": `\nunused .* none +none\norders +3 +3 +0 +0 +9\d\dKiB +2\S+Z +2\S+Z\n`,
 		"topic delete orders --dry-run": `(?s)active writers: User:ANONYMOUS \(importer\), User:ANONYMOUS \(shop\)` +
 			`.*groups and their lag: billing \(\d+ offsets\)`,
 		"broker disks": `\n1 .*\n2 .*\n3 `,
@@ -133,23 +135,52 @@ func testTrafficGuide(s shell) {
 	}
 }
 
-func TestTopicUsageIsProjectedAndSurvivesRestart(t *testing.T) {
+func TestDiskGrowthOfFillingCompactedTopic(t *testing.T) {
 	s := shell{t: t, cluster: inprocess.Start(t, troupetest.Nodes(1), troupetest.OnDisk())}
-	s.mustRun("", "topic create orders --partitions 3 --set retention.ms=-1 --set retention.bytes=1073741824")
-	s.mustRun("", "topic create endless --partitions 1 --set retention.ms=-1")
+	s.mustRun("", "topic create customers --partitions 1 --set cleanup.policy=compact")
+	client := s.client(kgo.DefaultProduceTopic("customers"), kgo.ProducerBatchCompression(kgo.NoCompression()))
 
-	polltest.Eventually(t, "the sizes are projected", func(context.Context) error {
-		s.produceKiB("shop", 3)
-		s.mustRun("", "produce endless a")
-		s.cluster.AdvanceTime(20 * time.Second)
+	// Each step writes new keys at 1 MiB/s of the cluster's time.
+	const step, bytesPerSecond = 10 * time.Second, 1 << 20
+	var disk struct {
+		Free   float64 `json:"free_bytes"`
+		Growth float64 `json:"growth_bytes_per_second"`
+		Period float64 `json:"growth_period_seconds"`
+		FullIn float64 `json:"full_in_seconds"`
+	}
+	began, key := s.cluster.Now(), 0
+	polltest.Eventually(t, "the growth is measured", func(ctx context.Context) error {
+		s.cluster.AdvanceTime(step)
+		var records []*kgo.Record
+		for ; float64(key<<16) < bytesPerSecond*s.cluster.Now().Sub(began).Seconds(); key++ {
+			value := make([]byte, 1<<16)
+			rand.Read(value)
+			records = append(records, &kgo.Record{Key: fmt.Append(nil, key), Value: value})
+		}
+		if err := client.ProduceSync(ctx, records...).FirstErr(); err != nil {
+			return err
+		}
 
-		got := s.run("", "topic", "list", "--sort", "full-size")
-		if !regexp.MustCompile(`\nendless .* unlimited .*\norders .* 3.0GiB `).MatchString(got.out) {
-			return fmt.Errorf("got %+v", got)
+		out := s.run("", "broker", "disks", "--format", "json").out
+		if err := json.Unmarshal([]byte(strings.Trim(out, "[]\n")), &disk); err != nil || disk.Period == 0 {
+			return fmt.Errorf("got %s and error %v", out, err)
 		}
 		return nil
 	})
-	s.awaitMatch("broker disks", `unlimited +[\d.]+(s|min|h|days)\n`)
+
+	// The files grow in steps of a few MiB, and a sample can precede or follow the writes of its step.
+	isGrowthRight := disk.Growth > 0.7*bytesPerSecond && disk.Growth < 1.5*bytesPerSecond
+	if !isGrowthRight || disk.FullIn != math.Floor(disk.Free/disk.Growth) {
+		t.Errorf("got %+v, want a growth of about %d, and the free space divided by it", disk, bytesPerSecond)
+	}
+	s.awaitMatch("broker disks", `iB +\d+(s|min) +[\d.]+(s|min|h|days)\n`)
+}
+
+func TestRestartRetainsLastUseAndReportsUnknownClients(t *testing.T) {
+	s := shell{t: t, cluster: inprocess.Start(t, troupetest.Nodes(1), troupetest.OnDisk(),
+		troupetest.Topic("orders", 3), troupetest.Topic("unused", 1))}
+	s.produceKiB("shop", 3)
+	s.awaitMatch("topic delete unused --dry-run", `last write: none; last read: none in the last [^\n]*\n$`)
 
 	s.mustRun("", "consume orders --group nightly --num 1")
 	s.mustRun("", "group reset nightly --to end --topic orders --yes")
@@ -159,7 +190,14 @@ func TestTopicUsageIsProjectedAndSurvivesRestart(t *testing.T) {
 
 	s.cluster.Restart(1)
 	s.checkUseOfOrders(used)
-	s.awaitMatch("topic delete orders --dry-run", `groups and their lag: nightly \(0 offsets\)\s*\n`)
+
+	const unknown = "writers and readers from before the restart of a node "
+	s.awaitMatch("topic delete orders --dry-run", `(?s)last write: \d.* ago; last read: \d.* ago.*`+unknown+
+		`.*groups and their lag: nightly \(0 offsets\)\s*\n`)
+	s.checkCommands(
+		expect{line: "topic describe orders", err: unknown},
+		expect{line: "topic describe orders --format json", out: `"clients_incomplete": "` + unknown},
+	)
 }
 
 // checkUseOfOrders checks the times of a topic that was written and read at about used.
@@ -220,7 +258,7 @@ func TestTrafficOfKafkaBrokerIsReportedAsUnknown(t *testing.T) {
 	})
 
 	s.checkCommands(
-		expect{line: "topic list", out: "orders 1 1 0 0 - - - -", err: "incomplete: no broker reports its traffic"},
+		expect{line: "topic list", out: "orders 1 1 0 0 - - -", err: "incomplete: no broker reports its traffic"},
 		expect{line: "topic list --format json", out: `"usage_incomplete": true`},
 		expect{line: "topic delete orders --dry-run", out: "would be deleted", err: "incomplete"},
 		expect{line: "topic list --sort age", err: "--sort must be one of", code: 2},

@@ -33,7 +33,7 @@ async function expectPartialTotals(tab, cluster) {
   const restartedAt = Date.now()
   await cluster.restart(3)
   await until('the node reports again', async () => await tab.go('/console/clients') && !(await tab.text()).includes('incomplete'))
-  await tab.expectText('The totals omit each node’s traffic from before its start')
+  await tab.expectText('Each node’s clients and totals from before its start are unknown')
   const since = Date.parse(await tab.page.getAttribute('#totals-known time', 'datetime'))
   if (!(since >= restartedAt - 1000)) tab.reportFailure('the note does not give the time of the restart')
 }

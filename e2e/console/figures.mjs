@@ -133,6 +133,11 @@ async function useSurvivesRestart(tab, cluster) {
     return await tab.page.getByRole('cell', { name: 'node 3', exact: true }).count() > 0
   })
 
+  for (const path of ['/console/topics/aged', '/console/topics/aged/delete']) {
+    await tab.go(path)
+    await tab.expectText('writers and readers from before the restart of a node')
+  }
+
   // A time lag is accurate to a third of the age. It must not count from the restart.
   const minAge = (Date.now() - produced) / 1000, lags = await ages(tab, group, 'time lag')
   if (lags.length !== 3 || !lags.every(lag => lag >= minAge * 2 / 3)) tab.reportFailure(`time lags of ${lags} s after ${minAge} s`)

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/troupe-mq/troupe/actors/monitoring/traffic"
 	"github.com/troupe-mq/troupe/protocol/lag"
@@ -16,6 +17,17 @@ type Dependents struct {
 	Unread  map[string]int64 // offset lag by group; see AddUnread
 	// IsLimited is set if the user's permissions can hide groups.
 	IsLimited bool
+
+	use []string // see AddTraffic
+}
+
+// AddTraffic sets a topic's clients and last use. The report must have Query.Usage, and entries are
+// its entries for the topic.
+func (d *Dependents) AddTraffic(r traffic.Report, topic string, entries []traffic.Entry, now time.Time) {
+	d.Clients, d.use = entries, []string{DescribeLastUse(r, topic, now)}
+	if unknown := DescribeUnknownClients(r, topic, entries, now); unknown != "" {
+		d.use = append(d.use, unknown)
+	}
 }
 
 // AddUnread adds a group's offset lag in a partition. A lag of lag.Unknown makes the total unknown.
@@ -30,9 +42,9 @@ func (d Dependents) AddUnread(group string, offsets int64) {
 // maxClientsNamed limits the writers and the readers of Dependents.Lines.
 const maxClientsNamed = 10
 
-// Lines lists the active writers, the active readers and all groups with an offset or assignment,
-// and omits empty lists. A list continues in another line before a name that would exceed maxBytes.
-// The caller must escape the result, which contains the clients' names.
+// Lines states the last use, and lists the active writers, the active readers and all groups with
+// an offset or assignment. It omits empty lists. A list continues in another line before a name
+// that would exceed maxBytes. The caller must escape the result, which contains the clients' names.
 func (d Dependents) Lines(maxBytes int) (lines []string) {
 	var writers, readers, groups []string
 	for _, e := range d.Clients {
@@ -65,6 +77,7 @@ func (d Dependents) Lines(maxBytes int) (lines []string) {
 		}
 		lines = append(lines, wrapList(title, names, maxBytes)...)
 	}
+	lines = slices.Clone(d.use)
 	add("active writers", writers, maxClientsNamed)
 	add("active readers", readers, maxClientsNamed)
 	add("groups and their lag", groups, len(groups))

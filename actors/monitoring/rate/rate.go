@@ -23,17 +23,14 @@ const (
 
 // Meter measures the rate of one counter in constant memory. The zero value has no observation.
 type Meter struct {
-	// Period, if set, selects a long-term average for projections. It covers one to two periods,
-	// including any pauses, and requires a minute of observation.
-	Period time.Duration
-
 	isObserved bool
 	isAligned  bool  // start is a step, and not only the first observation
 	since, now int64 // first and latest observation, in Unix milliseconds
 
 	start, last  mark  // ends of the average
-	next         mark  // replaces start after a period
+	next         mark  // replaces start after a Window
 	gap, nextGap int64 // longest time between steps since start and since next, in milliseconds
+	activeSince  int64 // time of the first step since the start or a stop
 }
 
 type mark struct{ at, total int64 }
@@ -45,9 +42,7 @@ func (m *Meter) Start(now time.Time) {
 }
 
 func (m *Meter) restart(first mark) {
-	*m = Meter{
-		Period: m.Period, isObserved: true, since: first.at, now: first.at, start: first, next: first, last: first,
-	}
+	*m = Meter{isObserved: true, since: first.at, now: first.at, start: first, next: first, last: first}
 }
 
 // Add records that the counter has grown by n, which may be 0, since the last observation.
@@ -63,24 +58,28 @@ func (m *Meter) Observe(now time.Time, total int64) {
 		return
 	}
 
-	if total > m.last.total || m.Period > 0 {
+	if total > m.last.total {
 		m.addStep(step)
 	}
 	m.now = step.at
 }
 
 func (m *Meter) addStep(step mark) {
-	gap, period := step.at-m.last.at, max(m.Period.Milliseconds(), windowMS)
+	gap := step.at - m.last.at
+	if m.activeSince == 0 || gap > maxGapMS {
+		m.activeSince = step.at
+	}
+
 	switch {
 	case !m.isAligned && gap < windowMS: // This step accumulated for an unknown time.
 		m.start, m.next = step, step
 	case !m.isAligned || gap > maxGapMS: // The counter resumes after a stop.
 		m.start, m.next = mark{at: min(m.now, step.at-windowMS), total: m.last.total}, step
 		m.gap, m.nextGap = 0, 0
-	case gap >= period:
+	case gap >= windowMS:
 		m.start, m.next = m.last, step
 		m.gap, m.nextGap = gap, 0
-	case step.at-m.next.at >= period:
+	case step.at-m.next.at >= windowMS:
 		m.start, m.next = m.next, step
 		m.gap, m.nextGap = max(m.nextGap, gap), 0
 	default:
@@ -90,10 +89,15 @@ func (m *Meter) addStep(step mark) {
 }
 
 // measure returns the counter's increase and the milliseconds that it took. The time by which the
-// next step is overdue lowers the rate, until a Window of it ends the rate.
+// next step is overdue lowers the rate, and eventually ends it.
 func (m *Meter) measure() (increase, ms int64) {
+	patience := windowMS
+	if isSingleBurst := m.last.at-m.activeSince < windowMS; isSingleBurst {
+		patience = maxGapMS // Only the next burst can reveal the rhythm.
+	}
+
 	overdue := max(m.now-m.last.at-m.gap, 0)
-	if overdue >= windowMS {
+	if overdue >= patience {
 		return 0, overdue
 	}
 	return m.last.total - m.start.total, m.last.at - m.start.at + overdue
@@ -102,7 +106,7 @@ func (m *Meter) measure() (increase, ms int64) {
 // PerSecond returns the rate as of the last observation, or Unknown.
 func (m *Meter) PerSecond() float64 {
 	increase, ms := m.measure()
-	isYoung := m.now-m.since < max(min(m.Period, time.Minute).Milliseconds(), windowMS)
+	isYoung := m.now-m.since < windowMS
 	hasFewSteps := ms < windowMS/2 || (increase == 0 && ms < windowMS)
 	if isYoung || hasFewSteps {
 		return Unknown

@@ -59,28 +59,6 @@ func TestRateFollowsChanges(t *testing.T) {
 	}
 }
 
-func TestLongTermRateCoversRecentPeriods(t *testing.T) {
-	m := Meter{Period: 30 * time.Minute}
-	now, written := time.Unix(1e9, 0), int64(1e12)
-	for range 6 {
-		now, written = now.Add(10*time.Second), written+1
-		m.Observe(now, written)
-	}
-	if got := m.PerSecond(); got != Unknown {
-		t.Errorf("got %g after 50 seconds, want Unknown", got)
-	}
-
-	for _, perSecond := range []int64{1000, 10, 0} {
-		for range 61 {
-			now, written = now.Add(time.Minute), written+60*perSecond
-			m.Observe(now, written)
-		}
-		if got := m.PerSecond(); got != float64(perSecond) {
-			t.Errorf("got %g, want %d", got, perSecond)
-		}
-	}
-}
-
 func TestCatchUpTimeNeedsMeasurableProgress(t *testing.T) {
 	for rates, want := range map[[2]float64]time.Duration{
 		{300, 200}: 10 * time.Second, {100, 0}: 10 * time.Second,

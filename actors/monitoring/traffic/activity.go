@@ -15,8 +15,14 @@ type Activity struct {
 	LastRead  time.Time `json:"LastRead,omitzero"`
 }
 
-// Activities returns the activity of the topics, sorted by ID, and the time since which it includes
-// every use of this node.
+// Since returns the time since which the activities include every use of this node.
+func (t *Table) Since() time.Time {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.since
+}
+
+// Activities returns the activity of the topics, sorted by ID, and the result of Since.
 func (t *Table) Activities() (all []Activity, since time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -3,7 +3,7 @@
 //
 // A Table counts one node's requests by principal, client ID and topic. Each node responds to a
 // Request with a NodeReport, and Merge combines them into the Report that the CLI and the console
-// display. Growth projects the size of a log from its write rate and retention limits.
+// display. A DiskHistory measures the growth of a disk.
 //
 // Invariants: every request counts in exactly one row, so rows can be added, and omitting the rows
 // of a topic hides all of its traffic. The number of rows and of exported principals is bounded. A

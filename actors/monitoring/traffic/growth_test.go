@@ -1,49 +1,50 @@
 package traffic
 
-import "testing"
+import (
+	"encoding/json"
+	"testing"
+	"time"
+)
 
-func TestFullBytes(t *testing.T) {
+func TestDiskGrowthIsChangeOfUsedBytes(t *testing.T) {
+	const hour, free = 3600, 1_000_000
 	for name, c := range map[string]struct {
-		log  Growth
-		want int64
+		seconds                int64
+		used                   func(second int64) int64
+		growth, period, fullIn int64
 	}{
-		"by time":    {Growth{10, 5, 60_000, -1, false}, 300},
-		"by size":    {Growth{10, 5, 60_000, 100, false}, 100},
-		"no limit":   {Growth{10, 5, -1, -1, false}, Unlimited},
-		"overflow":   {Growth{10, 5e6, Unlimited, -1, false}, Unlimited},
-		"idle":       {Growth{10, 0, -1, -1, false}, 10},
-		"slowed":     {Growth{1000, 5, 60_000, -1, false}, 1000},
-		"compacted":  {Growth{10, 5, -1, -1, true}, 10},
-		"unmeasured": {Growth{10, Unknown, 60_000, -1, false}, Unknown},
+		"filling":   {80, func(s int64) int64 { return 5000 + 100*s }, 100, 80, 10_000},
+		"idle":      {80, func(int64) int64 { return 5000 }, 0, 80, Unknown},
+		"shrinking": {80, func(s int64) int64 { return 5000 - s }, -1, 80, Unknown},
+		"retention": {2 * hour, func(s int64) int64 { return 100 * (s % 300) }, 0, hour, Unknown},
+		"slowed":    {2 * hour, func(s int64) int64 { return 990*min(s, hour) + 10*s }, 10, hour, 100_000},
+		"started":   {50, func(s int64) int64 { return 100 * s }, 0, 0, Unknown},
 	} {
-		if got := c.log.FullBytes(); got != c.want {
-			t.Errorf("%s: got %d, want %d", name, got, c.want)
+		var h DiskHistory
+		for second := int64(0); second <= c.seconds; second += 10 {
+			h.Observe(time.Unix(second, 0), c.used(second))
+		}
+
+		d := h.Measure(time.Unix(c.seconds, 0), c.used(c.seconds), free)
+		growth := d.Growth()
+		isGrowthRight := (growth == nil && c.period == 0) || (growth != nil && *growth == c.growth)
+		if !isGrowthRight || d.PeriodSeconds != c.period || d.FullIn() != c.fullIn {
+			t.Errorf("%s: got %+v and full in %d s, want %d bytes/s over %d s and full in %d s",
+				name, d, d.FullIn(), c.growth, c.period, c.fullIn)
 		}
 	}
 }
 
-func TestForecastStopsEachLogAtItsRetention(t *testing.T) {
-	limited := Growth{BytesPerSecond: 9, RetentionMS: 10_000, RetentionBytes: -1}
-	endless := Growth{BytesPerSecond: 1, RetentionMS: -1, RetentionBytes: -1}
-	unmeasured := Growth{BytesPerSecond: Unknown}
-
-	for name, c := range map[string]struct {
-		free         int64
-		logs         []Growth
-		full, fullIn int64
-	}{
-		"fits":             {100, []Growth{limited, unmeasured}, 95, Unlimited},
-		"before the limit": {50, []Growth{endless, limited}, Unlimited, 5},
-		"after the limit":  {200, []Growth{endless, limited}, Unlimited, 110},
-		"full":             {0, []Growth{unmeasured}, Unknown, 0},
-		"just started":     {100, []Growth{unmeasured}, Unknown, Unknown},
-		"no disk":          {Unknown, []Growth{limited}, 95, Unknown},
-		"no logs":          {100, nil, 5, Unlimited},
+func TestDiskFullInWithoutMeasurement(t *testing.T) {
+	for report, want := range map[string]int64{
+		`{"FreeBytes":0}`: 0,
+		`{"FreeBytes":-1,"BytesPerSecond":5,"PeriodSeconds":60}`: Unknown,
+		// The previous release reports a projection.
+		`{"FreeBytes":100,"BytesPerSecond":5,"FullInSeconds":9223372036854775807}`: Unknown,
 	} {
-		d := Disk{UsedBytes: 5, FreeBytes: c.free}
-		d.Forecast(c.logs)
-		if d.FullBytes != c.full || d.FullInSeconds != c.fullIn {
-			t.Errorf("%s: got %+v, want %d bytes and %d seconds", name, d, c.full, c.fullIn)
+		var d Disk
+		if err := json.Unmarshal([]byte(report), &d); err != nil || d.FullIn() != want {
+			t.Errorf("%s: got %d and error %v, want %d", report, d.FullIn(), err, want)
 		}
 	}
 }

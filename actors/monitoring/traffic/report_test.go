@@ -23,39 +23,14 @@ func TestMergeRanksAcrossNodes(t *testing.T) {
 	}
 }
 
-func TestMergeCountsOneReplicaPerPartition(t *testing.T) {
-	reports := []NodeReport{
-		{Topics: []NodeTopic{{Topic: "t", Replicas: []ReplicaSize{{0, 10, 20}, {1, 5, Unknown}}}}},
-		{Topics: []NodeTopic{{Topic: "t", Replicas: []ReplicaSize{{1, 7, 30}}}}},
-	}
-
-	for partitions, want := range map[int][2]int64{1: {10, 20}, 2: {17, 50}, 3: {Unknown, Unknown}} {
-		request := Request{Query: Query{Usage: true}, Topics: []string{"t"}}
-		got := request.Merge(reports, nil, func(string) int { return partitions }).Usage("t")
-		if [2]int64{got.Bytes, got.FullBytes} != want {
-			t.Errorf("%d partitions: got %+v, want %v", partitions, got, want)
-		}
-	}
-}
-
-func TestLastWriteIsUnknownAfterUnseenGrowth(t *testing.T) {
+func TestMergeIgnoresStartOfNewNode(t *testing.T) {
 	at := func(seconds int64) time.Time { return time.Unix(seconds, 0) }
-	for name, c := range map[string]struct {
-		nodes []NodeTopic
-		want  time.Time
-	}{
-		"never":           {[]NodeTopic{{}}, time.Time{}},
-		"previous leader": {[]NodeTopic{{LastWrite: at(1000)}, {LastGrowth: at(1001)}}, at(1000)},
-		"no write known":  {[]NodeTopic{{LastGrowth: at(1000)}}, time.Time{}},
-		"lost in a crash": {[]NodeTopic{{LastWrite: at(1000), LastGrowth: at(9000)}}, time.Time{}},
-	} {
-		if got := mergeTopic("t", 0, c.nodes).LastWrite; !got.Equal(c.want) {
-			t.Errorf("%s: got %v, want %v", name, got, c.want)
-		}
-	}
+	got := Request{}.Merge([]NodeReport{
+		{Since: at(900), Started: at(900)}, // joined later
+		{Since: at(100), Started: at(500)},
+	}, nil, nil)
 
-	unknown, old := TopicUsage{LastGrowth: at(9000)}, TopicUsage{LastWrite: at(1000)}
-	if CompareTopics("last-write", old, unknown) >= 0 {
-		t.Error("a topic that has grown recently ranks as abandoned")
+	if !got.Since.Equal(at(100)) || !got.Restarted.Equal(at(500)) || !got.Started.Equal(at(900)) {
+		t.Errorf("got %+v, want reads since 100, a restart at 500 and a start at 900", got)
 	}
 }

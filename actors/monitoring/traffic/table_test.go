@@ -52,17 +52,33 @@ func totalOf(entries []Entry) (sum Counts[int64]) {
 func TestRatesFollowRecentTraffic(t *testing.T) {
 	table := newTestTable(100)
 	table.produce("User:burst", "a", orders, 1e9)
-	for range 4 {
+	for range 14 {
 		table.produce("User:steady", "b", orders, 5000)
 		table.tick()
 	}
 
 	got := table.rank(Query{By: ByClient})
-	if e := got[0]; len(got) != 2 || e.Principal != "User:steady" || e.Rate.BytesIn != 500 || e.Total.BytesIn != 20000 {
-		t.Fatalf("got %+v, want User:steady first with 500 of 20000 bytes per second", got)
+	if e := got[0]; len(got) != 2 || e.Principal != "User:steady" || e.Rate.BytesIn != 500 || e.Total.BytesIn != 70000 {
+		t.Fatalf("got %+v, want User:steady first with 500 of 70000 bytes per second", got)
 	}
 	if got[1].Rate.BytesIn != 0 || got[1].Total.BytesIn != 1e9 || !got[1].IsWriter() || got[1].IsReader() {
 		t.Errorf("got %+v, want a writer with a total and no rate", got[1])
+	}
+}
+
+func TestWriterOfBurstsNeverAppearsIdle(t *testing.T) {
+	table := newTestTable(100)
+	for tick := range 12 {
+		if tick%3 == 0 {
+			table.produce("User:bursts", "a", orders, 300_000)
+		}
+		table.produce("User:steady", "b", orders, 5000)
+		table.tick()
+
+		got := table.rank(Query{By: ByClient})[0]
+		if got.Principal != "User:bursts" || (tick >= 3 && got.Rates().BytesIn != 10_000) {
+			t.Errorf("tick %d: got %+v, want User:bursts first with 10,000 bytes per second", tick, got)
+		}
 	}
 }
 
@@ -97,7 +113,7 @@ func TestThrottledClientHasItsAverageRate(t *testing.T) {
 func TestStoppedWriterRanksAboveIdleConnection(t *testing.T) {
 	table := newTestTable(100)
 	table.produce("User:a", "writer", orders, 1<<20)
-	for range 6 {
+	for range 14 {
 		table.Client("User:a", "console").Row(TopicID{}).AddRequest(false, 0)
 		table.tick()
 	}

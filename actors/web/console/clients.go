@@ -62,6 +62,12 @@ type topicTraffic struct {
 	ReadsKnownSince  time.Time // zero without a report
 	Writers, Readers []traffic.Entry
 	Started          time.Time // see traffic.Report
+
+	// These describe the clients that Writers and Readers may lack.
+	HasUnknownWriters, HasUnknownReaders bool
+	UnknownClients                       string
+
+	report traffic.Report
 }
 
 // loadTopicTraffic returns the usage of a topic and its heaviest clients. After an error, the
@@ -71,8 +77,11 @@ func loadTopicTraffic(ctx context.Context, client *userClient, topic string) (to
 		Topics: []string{topic}, Usage: true, By: traffic.ByClientAndTopic, Limit: rowsPerPage,
 	})
 
-	t := topicTraffic{Usage: report.Usage(topic), ReadsKnownSince: report.Since}
-	t.Started = report.Started
+	now := time.Now()
+	t := topicTraffic{Usage: report.Usage(topic), ReadsKnownSince: report.Since, Started: report.Started, report: report}
+	t.HasUnknownWriters, t.HasUnknownReaders = report.UnknownClients(topic, report.Entries, now)
+	t.UnknownClients = diagnosis.DescribeUnknownClients(report, topic, report.Entries, now)
+
 	for _, e := range report.Entries {
 		if e.IsWriter() {
 			t.Writers = append(t.Writers, e)
@@ -84,21 +93,23 @@ func loadTopicTraffic(ctx context.Context, client *userClient, topic string) (to
 	return t, err
 }
 
-// loadUsage sets the usage of the rows, and returns the time from which reads are known.
+// loadUsage sets the usage and the rate of the rows, and returns the time from which reads are
+// known.
 func loadUsage(ctx context.Context, client *userClient, rows []topicRow) (since time.Time, err error) {
 	if len(rows) == 0 {
 		return since, nil // an empty query would select all topics
 	}
 
-	query := traffic.Query{Usage: true}
+	query := traffic.Query{Usage: true, By: traffic.ByTopic}
 	for _, t := range rows {
 		query.Topics = append(query.Topics, t.Name)
 	}
 
 	report, err := client.Traffic(ctx, query)
+	entries := report.EntriesByTopic()
 	for i := range rows {
-		usage := report.Usage(rows[i].Name)
-		rows[i].Usage = &usage
+		t := &rows[i]
+		t.Usage, t.Rate = new(report.Usage(t.Name)), report.WriteRate(t.Name, t.Partitions, entries[t.Name])
 	}
 	return report.Since, err
 }
@@ -111,7 +122,7 @@ func (c *Console) describeDependents(ctx context.Context, client *userClient, to
 	view := &topicView{topicRow: topicRow{Name: topic}}
 	groupsErr := runConcurrently(
 		func() error {
-			query := traffic.Query{Topics: []string{topic}, By: traffic.ByClientAndTopic}
+			query := traffic.Query{Topics: []string{topic}, Usage: true, By: traffic.ByClientAndTopic}
 			report, trafficErr = client.Traffic(ctx, query)
 			return nil
 		},
@@ -127,46 +138,48 @@ func (c *Console) describeDependents(ctx context.Context, client *userClient, to
 	page.addWarning("more clients may use the topic", trafficErr)
 	page.addWarning("more groups may use the topic", groupsErr)
 
-	dependents := diagnosis.Dependents{Clients: report.Entries, Unread: map[string]int64{}, IsLimited: view.mayHideGroups}
+	dependents := diagnosis.Dependents{Unread: map[string]int64{}, IsLimited: view.mayHideGroups}
+	dependents.AddTraffic(report, topic, report.Entries, time.Now())
 	for _, g := range view.Groups {
 		dependents.AddUnread(g.Name, g.Lag)
 	}
 	return dependents.Lines(math.MaxInt)
 }
 
-// loadForecast sets the node's disk forecast. Other nodes that do not respond cause no error.
-func (n *nodeView) loadForecast(ctx context.Context, client *userClient) error {
+// loadDisk sets the growth of the node's disk. Other nodes that do not respond cause no error.
+func (n *nodeView) loadDisk(ctx context.Context, client *userClient) error {
 	report, err := client.Traffic(ctx, traffic.Query{Disks: true})
 	if i := slices.IndexFunc(report.Disks, func(d traffic.Disk) bool { return d.Node == int32(n.ID) }); i >= 0 {
-		n.Forecast = &report.Disks[i]
+		n.Disk = &report.Disks[i]
 		return nil
 	}
 	return err
 }
 
-// formatFullSize formats a projected size.
-func formatFullSize(bytes int64) string {
-	if bytes == traffic.Unlimited {
-		return "unlimited"
+// formatGrowth formats the growth of a disk and its period.
+func formatGrowth(d *traffic.Disk) string {
+	growth := d.Growth()
+	if growth == nil {
+		return "–"
 	}
-	return formatBytes(bytes)
+
+	text := formatByteRate(math.Abs(float64(*growth))) + " in the last " + diagnosis.Duration(float64(d.PeriodSeconds))
+	if *growth < 0 {
+		return "−" + text
+	}
+	return text
 }
 
 // formatFullIn formats the time until a disk is full.
 func formatFullIn(seconds int64) string {
-	switch seconds {
-	case traffic.Unknown:
+	if seconds == traffic.Unknown {
 		return "–"
-	case traffic.Unlimited:
-		return "never"
 	}
 	return diagnosis.Duration(float64(seconds))
 }
 
-// formatLastUse formats the time since t with one unit, or a dash if t is zero.
-func formatLastUse(t time.Time) string {
-	if t.IsZero() {
-		return "–"
-	}
-	return diagnosis.Duration(time.Since(t).Seconds()) + " ago"
-}
+// formatAgo formats the time since t with one unit.
+func formatAgo(t time.Time) string { return formatLastUse(t, false) }
+
+// formatLastUse formats the time of a topic's last write or read; see diagnosis.LastUse.
+func formatLastUse(t time.Time, isNone bool) string { return diagnosis.LastUse(t, isNone, time.Now()) }

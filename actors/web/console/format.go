@@ -39,7 +39,7 @@ var templateFuncs = template.FuncMap{
 	"seconds":   func(s float64) string { return formatDuration(time.Duration(s * float64(time.Second))) },
 	"spanTime":  formatSpanTime,
 	"byteRate":  formatByteRate,
-	"fullSize":  formatFullSize, "fullIn": formatFullIn, "lastUse": formatLastUse,
+	"growth":    formatGrowth, "fullIn": formatFullIn, "lastUse": formatLastUse, "ago": formatAgo,
 	"outlook": diagnosis.Outlook,
 }
 

@@ -21,8 +21,9 @@ type nodeView struct {
 	Issues      []clusterhealth.Problem // problems on or caused by the node
 	Omitted     int                     // problems beyond maxEffectsShown
 	Rows        []partitionRow          // partitions with a replica on the node
+	IsListed    bool                    // Rows has been loaded
 	Settings    []setting               // non-default settings
-	Forecast    *traffic.Disk           // nil if unavailable
+	Disk        *traffic.Disk           // nil if unavailable
 	LeadersOnly bool                    // list only partitions that the node leads
 	pager
 }
@@ -72,6 +73,7 @@ func (c *Console) nodePage(ctx context.Context, r *http.Request) (*pageData, err
 	}
 
 	if loadErr == nil {
+		view.IsListed = true
 		view.listPartitions(r, topics)
 		loadErr = view.loadSizesAndSettings(ctx, client, page)
 	}
@@ -128,7 +130,7 @@ func (n *nodeView) loadSizesAndSettings(ctx context.Context, client *userClient,
 	}
 
 	v.addWarning("cannot load replica sizes", n.loadReplicaSizes(ctx, client))
-	v.addWarning("cannot load the disk forecast", n.loadForecast(ctx, client))
+	v.addWarning("cannot load the growth of the disk", n.loadDisk(ctx, client))
 	if !client.permissions.Cluster().DescribeConfigs() {
 		return nil
 	}

@@ -7,7 +7,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"github.com/troupe-mq/troupe/actors/monitoring/rate"
 	"github.com/troupe-mq/troupe/storage/panics"
 )
 
@@ -120,7 +119,7 @@ func offsetAt(all kadm.ListedOffsets, tp topicPartition) int64 {
 // logStats summarizes a partition's log. Unknown values are -1.
 type logStats struct {
 	Start, Stable, End int64   // log start offset, last stable offset and high watermark
-	Rate               float64 // offsets per second; statsFor leaves it unknown
+	Rate               float64 // writes per second; statsFor leaves it unknown
 	Size               int64   // bytes of one replica
 }
 
@@ -162,7 +161,7 @@ func (s logStats) unstableOffsets() int64 {
 	return max(s.End-s.Stable, 0)
 }
 
-// add adds another partition's statistics. A sum is unknown if either operand is.
+// add adds another partition's offsets and size. A sum is unknown if either operand is.
 func (s *logStats) add(o logStats) {
 	sum := func(to *int64, n int64) {
 		if *to >= 0 && n >= 0 {
@@ -176,7 +175,6 @@ func (s *logStats) add(o logStats) {
 	sum(&s.Stable, o.Stable)
 	sum(&s.End, o.End)
 	sum(&s.Size, o.Size)
-	s.Rate = rate.Sum(s.Rate, o.Rate)
 }
 
 // partitionsOf returns the set of a topic's partitions.

@@ -32,6 +32,7 @@ type topicView struct {
 
 	Groups            []*group
 	GroupsNotSearched int  // groups beyond maxGroupsSearched or the time limit
+	HasAllGroups      bool // that the user may describe
 	mayHideGroups     bool // because of the user's permissions
 }
 
@@ -120,13 +121,16 @@ func (c *Console) topicPage(ctx context.Context, r *http.Request) (*pageData, er
 	rows := make([]partitionRow, 0, len(d.Partitions))
 	for _, part := range d.Partitions.Sorted() {
 		stats := offsets.statsFor(topicPartition{Topic: d.Topic, Partition: part.Partition})
-		stats.Rate = view.Traffic.Usage.Rate(part.Partition)
+		stats.Rate = view.Traffic.Usage.PartitionRate(part.Partition)
 		view.add(stats)
 		rows = append(rows, partitionRowOf(part, stats))
 	}
 	view.pager, view.Rows = paginate(r, rows)
+	view.Rate = view.Traffic.report.WriteRate(d.Topic, view.Partitions, view.Traffic.report.Entries)
 
-	page.addWarning("cannot list all consumer groups", c.loadTopicGroups(ctx, client, view, &offsets))
+	err = c.loadTopicGroups(ctx, client, view, &offsets)
+	page.addWarning("cannot list all consumer groups", err)
+	view.HasAllGroups = err == nil && view.GroupsNotSearched == 0
 	return page, nil
 }
 
@@ -138,6 +142,8 @@ type partitionView struct {
 	Producers []producerRow  // open transactions first, then by most recent write
 	Omitted   int            // producers beyond maxProducersShown
 	Tiered    *tieredOffsets // nil unless the partition has uploaded records
+
+	ProducersLoaded bool
 }
 
 // tieredOffsets locates a partition's records. The local and the uploaded range can overlap.
@@ -194,7 +200,7 @@ func (c *Console) partitionPage(ctx context.Context, r *http.Request) (*pageData
 	stats := offsets.statsFor(topicPartition{Topic: d.Topic, Partition: part.Partition})
 
 	use, err := loadTopicTraffic(ctx, client, d.Topic)
-	stats.Rate = use.Usage.Rate(part.Partition)
+	stats.Rate = use.Usage.PartitionRate(part.Partition)
 	if stats.Rate < 0 {
 		page.addWarning("cannot load the rate", err)
 	}
@@ -221,7 +227,9 @@ func (c *Console) partitionPage(ctx context.Context, r *http.Request) (*pageData
 	}
 
 	if client.permissions.Topic(d.Topic).Read() {
-		page.addWarning("cannot list producers", view.addProducers(ctx, client))
+		err := view.addProducers(ctx, client)
+		page.addWarning("cannot list producers", err)
+		view.ProducersLoaded = err == nil
 	}
 	return page, nil
 }

@@ -118,8 +118,8 @@ func (c *Console) topicsPage(ctx context.Context, r *http.Request) (*pageData, e
 
 	page := &pageData{Title: "Topics", Body: view, RefreshSeconds: 5}
 	statsErr, settingsErr := loadTopicDetails(ctx, client, view.Rows)
-	page.addWarning("the last writes and reads are incomplete", usageErr)
-	page.addWarning("cannot load some topic sizes and rates", statsErr)
+	page.addWarning("the rates and the last writes and reads are incomplete", usageErr)
+	page.addWarning("cannot load some topic offsets and sizes", statsErr)
 	page.addWarning("cannot load the settings of some topics", settingsErr)
 	return page, nil
 }
@@ -149,8 +149,7 @@ func (c *Console) listTopics(ctx context.Context, client *userClient) ([]topicRo
 	return all, nil
 }
 
-// loadTopicDetails fills in the rows' offsets, sizes, rates and overrides. The rows must have their
-// usage.
+// loadTopicDetails fills in the rows' offsets, sizes and overrides.
 func loadTopicDetails(ctx context.Context, client *userClient, rows []topicRow) (statsErr, settingsErr error) {
 	partitions := kadm.TopicsSet{}
 	for _, t := range rows {
@@ -170,9 +169,7 @@ func loadTopicDetails(ctx context.Context, client *userClient, rows []topicRow) 
 	for i := range rows {
 		t := &rows[i]
 		for p := range t.Partitions {
-			stats := all.statsFor(topicPartition{Topic: t.Name, Partition: int32(p)})
-			stats.Rate = t.Usage.Rate(int32(p))
-			t.add(stats)
+			t.add(all.statsFor(topicPartition{Topic: t.Name, Partition: int32(p)}))
 		}
 		for _, s := range set[t.Name] {
 			if s.Set && s.Value != s.Default {

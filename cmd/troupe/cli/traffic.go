@@ -20,49 +20,46 @@ func (s *Session) Traffic(ctx context.Context, q traffic.Query) (report traffic.
 	return report, err == nil
 }
 
-// Size is a number of bytes, traffic.Unknown or traffic.Unlimited. Text output has a unit. In JSON
-// and awk output, an unlimited size is -1.
+// Size is a number of bytes, or traffic.Unknown. Text output has a unit.
 type Size int64
 
-func (n Size) String() string {
-	return formatEstimate(int64(n), "unlimited", diagnosis.Size)
-}
+func (n Size) String() string { return formatFigure(int64(n), diagnosis.Size) }
 
 // MarshalJSON implements json.Marshaler.
-func (n Size) MarshalJSON() ([]byte, error) { return marshalEstimate(int64(n)), nil }
+func (n Size) MarshalJSON() ([]byte, error) { return marshalFigure(int64(n)), nil }
 
-// Seconds is an estimated duration, traffic.Unknown or traffic.Unlimited. It prints like a Size.
+// SizeChange is a difference of sizes, which can be negative. Text output has a unit.
+type SizeChange int64
+
+func (n SizeChange) String() string { return IfElse(n < 0, "-", "") + Size(max(n, -n)).String() }
+
+// Seconds is a duration, or traffic.Unknown. Text output has a unit.
 type Seconds int64
 
 func (n Seconds) String() string {
-	return formatEstimate(int64(n), "never", func(n int64) string { return diagnosis.Duration(float64(n)) })
+	return formatFigure(int64(n), func(n int64) string { return diagnosis.Duration(float64(n)) })
 }
 
 // MarshalJSON implements json.Marshaler.
-func (n Seconds) MarshalJSON() ([]byte, error) { return marshalEstimate(int64(n)), nil }
+func (n Seconds) MarshalJSON() ([]byte, error) { return marshalFigure(int64(n)), nil }
 
-// formatEstimate returns a table cell without spaces, so that scripts can split the columns.
-func formatEstimate(n int64, unlimited string, format func(int64) string) string {
-	switch n {
-	case traffic.Unknown:
+// formatFigure returns a table cell without spaces, so that scripts can split the columns.
+func formatFigure(n int64, format func(int64) string) string {
+	if n == traffic.Unknown {
 		return ""
-	case traffic.Unlimited:
-		return unlimited
 	}
 	return strings.ReplaceAll(format(n), " ", "")
 }
 
-func marshalEstimate(n int64) []byte {
-	switch n {
-	case traffic.Unknown:
+func marshalFigure(n int64) []byte {
+	if n == traffic.Unknown {
 		return []byte("null")
-	case traffic.Unlimited:
-		n = -1
 	}
 	return strconv.AppendInt(nil, n, 10)
 }
 
-// withoutUnit returns the JSON number of a known Size or Seconds, and any other value unchanged.
+// withoutUnit returns the number of a known Size, SizeChange or Seconds, and any other value
+// unchanged.
 func withoutUnit(v any) any {
 	var n int64
 	switch v := v.(type) {
@@ -70,10 +67,12 @@ func withoutUnit(v any) any {
 		n = int64(v)
 	case Seconds:
 		n = int64(v)
+	case *SizeChange:
+		return (*int64)(v)
 	default:
 		return v
 	}
-	return IfElse(n == traffic.Unknown, "", string(marshalEstimate(n)))
+	return IfElse(n == traffic.Unknown, "", strconv.FormatInt(n, 10))
 }
 
 // RoundRate rounds a rate to one decimal place. It returns nil if the rate is unknown.

@@ -1,5 +1,5 @@
-// Package trafficmon measures the node's logs and responds to traffic queries with the reports of
-// all nodes. Package traffic defines the reports.
+// Package trafficmon measures the node's logs and disk, and responds to traffic queries with the
+// reports of all nodes. Package traffic defines the reports.
 package trafficmon
 
 import (
@@ -13,6 +13,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/component/nodectx"
 	"github.com/troupe-mq/troupe/actors/component/rpc"
 	"github.com/troupe-mq/troupe/actors/kafka/server"
+	"github.com/troupe-mq/troupe/actors/monitoring/rate"
 	"github.com/troupe-mq/troupe/actors/monitoring/traffic"
 	"github.com/troupe-mq/troupe/actors/replica"
 	"github.com/troupe-mq/troupe/raft/metadata"
@@ -38,9 +39,11 @@ type Monitor struct {
 	options Options
 	nodeCtx *nodectx.Node
 
-	// turn guards rates. It also limits the memory and CPU time of queries to those of one report.
+	// turn guards the fields below. It also limits the memory and CPU time of queries to those of one
+	// report.
 	turn  actors.Semaphore
-	rates map[storage.ReplicaID]*logRates
+	rates map[storage.ReplicaID]*rate.Meter // of the high watermarks
+	disk  traffic.DiskHistory
 }
 
 // New returns a Monitor for the node.
@@ -62,10 +65,12 @@ func (m *Monitor) Run() {
 	m.nodeCtx.Every(traffic.TickInterval, func(now time.Time) {
 		image := m.nodeCtx.Image()
 		m.options.Table.Tick(func(id traffic.TopicID) bool { return image.ByID[id] != nil })
+		used := m.options.Usage().Disk
 
 		m.turn.AcquireBlocking(m.nodeCtx)
 		defer m.turn.Release()
 		m.sampleLogs(now)
+		m.disk.Observe(m.nodeCtx.Now(), used)
 	})
 }
 
@@ -119,17 +124,17 @@ func (m *Monitor) handleReport(_ metadata.NodeID, request traffic.Request) (traf
 		}
 	}
 
-	report := traffic.NodeReport{Since: m.nodeCtx.StartTime}
+	report := traffic.NodeReport{Since: m.options.Table.Since()}
 	if request.Query.By != "" {
 		report.Entries = m.options.Table.Entries(request, names)
 		report.Started = m.nodeCtx.StartTime
 		request.AddConnections(report.Entries, m.connections)
 	}
 	if request.Query.Usage {
-		report.Topics, report.Since = m.topicUsage(image, names, request.DescribesCluster)
+		report.Topics = m.topicUsage(image, names, request.DescribesCluster)
 	}
 	if request.Query.Disks && request.DescribesCluster {
-		report.Disk = m.forecastDisk(image)
+		report.Disk = m.measureDisk()
 	}
 	return report, nil
 }

@@ -1,6 +1,7 @@
 package brokers
 
 import (
+	"cmp"
 	"context"
 	"errors"
 
@@ -11,21 +12,21 @@ import (
 )
 
 type diskRow struct {
-	Broker   int32       `json:"broker"`
-	Used     cli.Size    `json:"used_bytes" table:"USED"`
-	Free     cli.Size    `json:"free_bytes" table:"FREE"`
-	Growth   cli.Size    `json:"growth_bytes_per_second" table:"GROWTH/S"`
-	FullSize cli.Size    `json:"full_bytes" table:"FULL-SIZE"`
-	FullIn   cli.Seconds `json:"full_in_seconds" table:"FULL-IN"`
+	Broker int32           `json:"broker"`
+	Used   cli.Size        `json:"used_bytes" table:"USED"`
+	Free   cli.Size        `json:"free_bytes" table:"FREE"`
+	Growth *cli.SizeChange `json:"growth_bytes_per_second" table:"GROWTH/S"`
+	Period cli.Seconds     `json:"growth_period_seconds" table:"PERIOD"`
+	FullIn cli.Seconds     `json:"full_in_seconds" table:"FULL-IN"`
 }
 
 func disksCommand(t *cli.Tool) *cobra.Command {
 	return &cobra.Command{
 		Use:   "disks",
 		Short: "Show each broker's disk usage and the time until its disk is full",
-		Long: "Project each log until it reaches its retention limit, at its write rate of the last hour. " +
-			"FULL-SIZE is the resulting\nusage, and FULL-IN the time until the broker rejects writes. " +
-			"A broker needs about a minute after its start to measure.",
+		Long: "GROWTH/S is the change of the used bytes during PERIOD, which is the last hour or the time since " +
+			"the broker's start,\nand at least a minute. FULL-IN is the free space divided by that growth, " +
+			"and - without growth.",
 		Args: cobra.NoArgs,
 		RunE: t.WithSession(func(ctx context.Context, s *cli.Session, _ []string) error {
 			report, err := s.Admin.Traffic(ctx, traffic.Query{Disks: true})
@@ -35,15 +36,11 @@ func disksCommand(t *cli.Tool) *cobra.Command {
 
 			var rows []diskRow
 			for _, d := range report.Disks {
-				row := diskRow{
+				rows = append(rows, diskRow{
 					Broker: d.Node, Used: cli.Size(d.UsedBytes), Free: cli.Size(d.FreeBytes),
-					Growth: cli.Size(d.BytesPerSecond), FullSize: cli.Size(d.FullBytes),
-					FullIn: cli.Seconds(d.FullInSeconds),
-				}
-				if d.FullBytes == traffic.Unknown {
-					row.Growth = traffic.Unknown
-				}
-				rows = append(rows, row)
+					Growth: (*cli.SizeChange)(d.Growth()), Period: cli.Seconds(cmp.Or(d.PeriodSeconds, traffic.Unknown)),
+					FullIn: cli.Seconds(d.FullIn()),
+				})
 			}
 			return errors.Join(s.PrintRows(rows), cli.CommandError(err))
 		}),

@@ -32,11 +32,11 @@ func TopCommand(t *cli.Tool) *cobra.Command {
 	w := &topOptions{}
 	c := &cobra.Command{
 		Use: "top", Short: "Monitor the heaviest clients, topic throughput and consumer group lag", Args: cobra.NoArgs,
-		Long: "Show produce and consume rates in offsets per second until interrupted. " +
-			"LAG is the same as in troupe group describe.\n" +
-			"These rates are - for the first 15 seconds. CLIENTS ranks the traffic that the nodes have measured.\n" +
+		Long: "Show the records per second that topics receive, and the offsets per second that groups commit, " +
+			"until interrupted.\nLAG is the same as in troupe group describe. A group's rate is - until it has made " +
+			"two commits 15 seconds apart.\n" +
 			"If the output is not a terminal or is JSON, each report is appended instead of redrawn.",
-		Example: "  troupe top\n  troupe top --iterations 1 --interval 30s      # print one report with all rates",
+		Example: "  troupe top\n  troupe top --iterations 1 --interval 30s      # print one report after 30 seconds",
 		RunE:    func(c *cobra.Command, _ []string) error { return runTop(t, c, w) },
 	}
 
@@ -51,7 +51,7 @@ func TopCommand(t *cli.Tool) *cobra.Command {
 const (
 	// minInterval limits the load that polling puts on the cluster.
 	minInterval = 200 * time.Millisecond
-	// maxSampleInterval limits the error in the time of a commit or batch, and thus in the rates.
+	// maxSampleInterval limits the error in the time of a commit, and thus in the rates.
 	maxSampleInterval = time.Second
 )
 
@@ -74,7 +74,7 @@ func runTop(t *cli.Tool, c *cobra.Command, w *topOptions) error {
 	tick := time.NewTicker(w.interval / time.Duration(samplesPerReport))
 	defer tick.Stop()
 
-	var meters offsetMeters
+	var meters groupMeters
 	for n := 0; ctx.Err() == nil; n++ {
 		var now sample
 		if now, err = takeSample(ctx, s); err != nil {
@@ -83,8 +83,8 @@ func runTop(t *cli.Tool, c *cobra.Command, w *topOptions) error {
 
 		isReportDue := n > 0 && n%samplesPerReport == 0
 		if isReportDue {
-			byTopic, _ := s.Admin.Traffic(ctx, traffic.Query{By: traffic.ByTopic}) // addClients reports a failure.
-			now.traffic = byTopic.EntriesByTopic()
+			// addClients reports a failure.
+			now.traffic, _ = s.Admin.Traffic(ctx, traffic.Query{By: traffic.ByTopic, Usage: true})
 		}
 
 		report := meters.observe(now, w.rows)
@@ -119,7 +119,7 @@ type sample struct {
 	groups map[string][]adminclient.PartitionLag
 	lagErr error // why the lag of some groups is unknown
 
-	traffic map[string][]traffic.Entry // at most one per topic; nil unless the sample is printed
+	traffic traffic.Report // by topic; empty unless the sample is printed
 }
 
 func takeSample(ctx context.Context, s *cli.Session) (now sample, err error) {
@@ -149,8 +149,6 @@ type topicRate struct {
 	ProducedPerSecond *float64 `json:"produced_per_second"`
 	Partitions        int      `json:"partitions"`
 	Leaderless        int      `json:"leaderless"`
-
-	produced float64 // ranks the topic
 }
 
 type groupRate struct {
@@ -175,56 +173,68 @@ type topReport struct {
 	TotalsSince time.Time `json:"client_totals_complete_since,omitzero"`
 }
 
-// offsetMeters measures each partition separately, because the members of a group commit at
+// groupMeters measures each partition separately, because the members of a group commit at
 // different times. It drops the meters that a sample lacks, so their rates restart as unknown.
-type offsetMeters struct{ previous, current map[offsetKey]rate.Meter }
+type groupMeters struct{ previous, current map[meterKey]groupMeter }
 
-// offsetKey identifies a group's committed offset, or the log end offset if group is empty.
-type offsetKey struct {
+type meterKey struct {
 	group, topic string
 	partition    int32
 }
 
-// measure records an offset and returns its rate.
-func (m *offsetMeters) measure(key offsetKey, at time.Time, offset int64) float64 {
-	meter := m.previous[key]
-	meter.Observe(at, offset)
+type groupMeter struct {
+	progress rate.Progress
+
+	// As of the latest sample.
+	position    int64
+	members     string
+	isBeforeLog bool // the committed offset is missing or deleted
+}
+
+// measure records a group's position in a partition, and returns its rate.
+func (m *groupMeters) measure(group string, at time.Time, p adminclient.PartitionLag) float64 {
+	key := meterKey{group: group, topic: p.Topic, partition: p.Partition}
+	meter, position := m.previous[key], p.Lag.Committed+p.Lag.Completed
+
+	// A tool resets only unassigned partitions, and commits no leader epoch. A consumer resets itself
+	// when its offset has been deleted.
+	isByConsumer := p.Members == meter.members && (p.Members != "" || p.LeaderEpoch >= 0) && !p.Skipped
+	if position != meter.position && (!isByConsumer || meter.isBeforeLog) {
+		meter.progress = rate.Progress{}
+	}
+
+	meter.progress.Observe(at, position, p.Lag.OffsetLag() == 0)
+	meter.position, meter.members, meter.isBeforeLog = position, p.Members, p.Lag.Committed < p.Lag.Start
 	m.current[key] = meter
-	return meter.PerSecond()
+	return meter.progress.PerSecond()
 }
 
 // observe adds a sample and returns the busiest topics and the groups with the most lag, up to rows
 // each. Topics with leaderless partitions come first.
-func (m *offsetMeters) observe(now sample, rows int) topReport {
-	m.previous, m.current = m.current, make(map[offsetKey]rate.Meter, len(m.current))
+func (m *groupMeters) observe(now sample, rows int) topReport {
+	m.previous, m.current = m.current, make(map[meterKey]groupMeter, len(m.current))
 
 	report := topReport{At: now.at.UTC(), Topics: []topicRate{}, Groups: []groupRate{}}
+	entries, produced := now.traffic.EntriesByTopic(), map[string]float64{}
 	for topic, details := range now.topics {
 		row := topicRate{Topic: topic, Partitions: len(details.Partitions)}
 		for p := range details.Partitions {
-			o, listed := now.ends.Lookup(topic, p)
-			if !listed || o.Err != nil {
+			if o, listed := now.ends.Lookup(topic, p); !listed || o.Err != nil {
 				row.Leaderless++
-				row.produced = rate.Unknown
-				continue
 			}
-			row.produced = rate.Sum(row.produced, m.measure(offsetKey{topic: topic, partition: p}, now.at, o.Offset))
 		}
-		row.ProducedPerSecond = cli.RoundRate(row.produced)
 
-		// A throttled producer can pause for longer than the meters have observed the topic.
-		if seen := now.traffic[topic]; row.produced == 0 && len(seen) > 0 && seen[0].Rate.RecordsIn > 0 {
-			row.ProducedPerSecond, row.produced = nil, seen[0].Rate.RecordsIn
-		}
+		produced[topic] = now.traffic.WriteRate(topic, row.Partitions, entries[topic])
+		row.ProducedPerSecond = cli.RoundRate(produced[topic])
 		report.Topics = append(report.Topics, row)
 	}
 
-	for name, group := range now.groups {
-		report.Groups = append(report.Groups, m.observeGroup(name, now.at, group))
+	for name, partitions := range now.groups {
+		report.Groups = append(report.Groups, m.observeGroup(name, now.at, partitions, now.inflow(partitions, produced)))
 	}
 
 	slices.SortFunc(report.Topics, func(a, b topicRate) int {
-		return cmp.Or(cmp.Compare(b.Leaderless, a.Leaderless), cmp.Compare(b.produced, a.produced),
+		return cmp.Or(cmp.Compare(b.Leaderless, a.Leaderless), cmp.Compare(produced[b.Topic], produced[a.Topic]),
 			strings.Compare(a.Topic, b.Topic))
 	})
 	slices.SortFunc(report.Groups, func(a, b groupRate) int {
@@ -236,22 +246,37 @@ func (m *offsetMeters) observe(now sample, rows int) topReport {
 	return report
 }
 
-// observeGroup measures a group. The log end offsets of the same sample must have been measured.
-func (m *offsetMeters) observeGroup(name string, at time.Time, partitions []adminclient.PartitionLag) groupRate {
+// inflow returns the offsets per second that the topics of a group receive, given the topics'
+// records per second.
+func (now sample) inflow(partitions []adminclient.PartitionLag, produced map[string]float64) (total float64) {
+	appended := map[string]float64{}
+	for _, p := range partitions {
+		appended[p.Topic] += max(now.traffic.Usage(p.Topic).PartitionRate(p.Partition), 0)
+	}
+
+	for topic, offsets := range appended {
+		records, ok := produced[topic]
+		if !ok || records == rate.Unknown {
+			return rate.Unknown
+		}
+		total += max(records, offsets) // Only the logs count transaction markers.
+	}
+	return total
+}
+
+// observeGroup measures a group whose topics receive produced offsets per second.
+func (m *groupMeters) observeGroup(
+	name string, at time.Time, partitions []adminclient.PartitionLag, produced float64,
+) groupRate {
 	total, isComplete := adminclient.CompleteLag(partitions)
 	row := groupRate{Group: name, knownLag: total}
 	if !isComplete {
 		return row
 	}
 
-	var consumed, produced float64
+	var consumed float64
 	for _, p := range partitions {
-		key := offsetKey{topic: p.Topic, partition: p.Partition}
-		end := m.current[key]
-		produced = rate.Sum(produced, end.PerSecond())
-
-		key.group = name
-		consumed = rate.Sum(consumed, m.measure(key, at, p.Lag.Committed+p.Lag.Completed))
+		consumed = rate.Sum(consumed, m.measure(name, at, p))
 	}
 
 	row.Lag, row.ConsumedPerSecond = &total, cli.RoundRate(consumed)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -18,7 +19,7 @@ import (
 func loadDependents(
 	ctx context.Context, s *cli.Session, names []string, bounds adminclient.Bounds,
 ) map[string]diagnosis.Dependents {
-	report, _ := s.Traffic(ctx, traffic.Query{Topics: names, By: traffic.ByClientAndTopic})
+	report, _ := s.Traffic(ctx, traffic.Query{Topics: names, Usage: true, By: traffic.ByClientAndTopic})
 	clients := report.EntriesByTopic()
 
 	// Without Describe on the cluster, brokers omit the groups that the user may not describe.
@@ -29,7 +30,9 @@ func loadDependents(
 
 	all := make(map[string]diagnosis.Dependents, len(names))
 	for _, name := range names {
-		all[name] = diagnosis.Dependents{Clients: clients[name], Unread: map[string]int64{}, IsLimited: isLimited}
+		d := diagnosis.Dependents{Unread: map[string]int64{}, IsLimited: isLimited}
+		d.AddTraffic(report, name, clients[name], time.Now())
+		all[name] = d
 	}
 
 	if err := addUnread(ctx, s, all, bounds); err != nil {

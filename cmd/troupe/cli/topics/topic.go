@@ -7,11 +7,13 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/troupe-mq/troupe/actors/monitoring/diagnosis"
 	"github.com/troupe-mq/troupe/actors/monitoring/traffic"
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
 	"github.com/troupe-mq/troupe/cmd/troupe/cli/records"
@@ -97,7 +99,7 @@ func listCommand(t *cli.Tool) *cobra.Command {
 	}
 
 	c.Flags().StringVar(&order, "sort", "name",
-		"sort by name, by size or full-size (largest first), or by last-write or last-read (oldest first)")
+		"sort by name, by size (largest first), or by last-write or last-read (oldest first)")
 	c.Flags().BoolVarP(&internal, "internal", "i", false, "include internal topics")
 	c.Flags().BoolVar(&unhealthy, "unhealthy", false, "list only topics with leaderless or under-replicated partitions")
 	addRegexFlag(c, &regex)
@@ -143,6 +145,8 @@ type topicDescription struct {
 	Configs    []configRow    `json:"configs" table:"-"`
 	Writers    []clientRow    `json:"writers" table:"-"`
 	Readers    []clientRow    `json:"readers" table:"-"`
+	// ClientsIncomplete explains which clients Writers and Readers may lack.
+	ClientsIncomplete string `json:"clients_incomplete,omitempty" table:"-"`
 }
 
 type partitionRow struct {
@@ -288,6 +292,11 @@ func addTraffic(ctx context.Context, s *cli.Session, all []topicDescription) {
 		d := &all[i]
 		d.usageColumns = usage.columns(d.Topic)
 		d.Writers, d.Readers = clientRows(clients[d.Topic])
+
+		d.ClientsIncomplete = diagnosis.DescribeUnknownClients(usage.Report, d.Topic, clients[d.Topic], time.Now())
+		if s.IsText() && usage.complete && d.ClientsIncomplete != "" {
+			s.Notef("%s: %s", d.Topic, d.ClientsIncomplete)
+		}
 	}
 }
 

@@ -2,6 +2,7 @@ package topics
 
 import (
 	"context"
+	"encoding/json"
 	"slices"
 	"time"
 
@@ -11,17 +12,28 @@ import (
 
 // usageColumns shows whether a topic is in use, in `topic list` and `topic describe`.
 type usageColumns struct {
-	Size      cli.Size   `json:"bytes" table:"SIZE"`
-	FullSize  cli.Size   `json:"full_bytes" table:"FULL-SIZE"`
-	LastWrite *time.Time `json:"last_write"`
-	LastRead  *time.Time `json:"last_read"`
+	Size      cli.Size `json:"bytes" table:"LOCAL-SIZE"`
+	LastWrite lastUse  `json:"last_write"`
+	LastRead  lastUse  `json:"last_read"`
 
-	KnownSince *time.Time `json:"reads_known_since" table:"-"`
-	Incomplete bool       `json:"usage_incomplete" table:"-"`
+	NeverWritten bool       `json:"never_written" table:"-"`
+	KnownSince   *time.Time `json:"reads_known_since" table:"-"`
+	Incomplete   bool       `json:"usage_incomplete" table:"-"`
 }
 
-const usageHelp = "SIZE is the local size of one replica, and FULL-SIZE its projection at full retention and the " +
-	"write rate of the last hour.\nBoth require the Describe permission on the cluster."
+const usageHelp = "LOCAL-SIZE is the size of one replica without its tiered records, and requires the Describe " +
+	"permission on the cluster.\nA last write or read of - is unknown."
+
+// lastUse is the time of a topic's last write or read. JSON output has only the time.
+type lastUse struct {
+	at     *time.Time
+	isNone bool // distinguishes an unused topic from an unknown time
+}
+
+func (u lastUse) String() string { return cli.IfElse(u.isNone, "none", cli.FormatCell(u.at)) }
+
+// MarshalJSON implements json.Marshaler.
+func (u lastUse) MarshalJSON() ([]byte, error) { return json.Marshal(u.at) }
 
 // topicUsage is a traffic report that includes the usage of topics.
 type topicUsage struct {
@@ -47,9 +59,11 @@ func loadUsage(ctx context.Context, s *cli.Session, names []string, by traffic.G
 func (u topicUsage) columns(topic string) usageColumns {
 	usage := u.Usage(topic)
 	return usageColumns{
-		Size: cli.Size(usage.Bytes), FullSize: cli.Size(usage.FullBytes),
-		LastWrite: timeOrNil(usage.LastWrite), LastRead: timeOrNil(usage.LastRead),
-		KnownSince: timeOrNil(u.Since), Incomplete: !u.complete,
+		Size:      cli.Size(usage.Bytes),
+		LastWrite: lastUse{at: timeOrNil(usage.LastWrite), isNone: usage.IsUnwritten},
+		LastRead:  lastUse{at: timeOrNil(usage.LastRead), isNone: usage.IsUnread},
+
+		NeverWritten: usage.IsUnwritten, KnownSince: timeOrNil(u.Since), Incomplete: !u.complete,
 	}
 }
 
