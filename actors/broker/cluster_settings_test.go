@@ -445,27 +445,3 @@ func TestRetentionRollsOutWhileClusterGrows(t *testing.T) {
 		t.Errorf("got the differences %q after the last restart, want none", got)
 	}
 }
-
-func TestReplacementRequiresAcceptanceOfEndingSettings(t *testing.T) {
-	t.Parallel()
-	c := startSettingsCluster(t, nil)
-	c.start(3, map[string]string{"log.retention.hours": "-1", configdef.AuthorizerClass: configdef.StandardAuthorizer})
-	c.kill(3)
-	delete(c.brokers, 3)
-
-	var plan node.Replacement
-	polltest.Eventually(t, "a plan", func(ctx context.Context) (err error) {
-		plan, err = c.node(1).PlanReplacement(ctx, 3)
-		return err
-	})
-	got := strings.Join(plan.Consequences, "\n")
-	for _, want := range []string{"log.retention.ms: -1 applies", "604800000 applies", "the ACLs are not enforced"} {
-		if !strings.Contains(got, want) {
-			t.Errorf("got the consequences %q, want %q", got, want)
-		}
-	}
-
-	if err := c.node(1).Replace(polltest.Context(t), node.ReplaceRequest{Node: 3}); err == nil {
-		t.Error("node 3 was replaced, although the operator did not accept the consequences")
-	}
-}

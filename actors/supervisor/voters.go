@@ -120,7 +120,8 @@ func CheckDecommission(image *metadata.Image, isLive func(metadata.NodeID) bool,
 	}
 
 	// Removing an unmatched node only restores the values that applied before it joined.
-	if ending := image.SettingsEndingWith(id); len(ending) > 0 && !image.IsUnmatched(id) {
+	ending := image.SettingsEndingWith(id, image.NodesRemainingWithout(id))
+	if len(ending) > 0 && !image.IsUnmatched(id) {
 		return protocol.Errorf(kerr.InvalidRequest, "cannot decommission node %d: only its value of %s protects the "+
 			"data; first restart a remaining node with that value, or node %[1]d with the value of the other nodes",
 			id, ending[0].Name)

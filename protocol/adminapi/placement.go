@@ -100,7 +100,7 @@ type RecoveryPlan struct {
 	Steps                   []RecoveryStep `json:"steps"`
 	RecreatedPartitions     []string       `json:"recreated_partitions"`     // they have no surviving replica
 	UnrecoverablePartitions []string       `json:"unrecoverable_partitions"` // they remain offline
-	Consequences            []string       `json:"consequences"`             // effects of the two preceding lists
+	Consequences            []string       `json:"consequences"`             // of the preceding lists and lost settings
 	IntactRaftGroups        int            `json:"intact_raft_groups"`
 }
 

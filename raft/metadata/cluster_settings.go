@@ -181,12 +181,23 @@ type EndingSetting struct {
 	Value, Next string // the values in effect with and without that node
 }
 
-// SettingsEndingWith returns the values that stop applying without the registered node n, sorted by
-// name. It does not rely on other nodes that are draining or lost.
-func (i *Image) SettingsEndingWith(n NodeID) (ending []EndingSetting) {
+// NodesRemainingWithout returns a new map of the nodes that stay in the cluster when the given ones
+// leave. It also omits the nodes that are draining or lost.
+func (i *Image) NodesRemainingWithout(leaving ...NodeID) map[NodeID]*Node {
+	remaining := make(map[NodeID]*Node)
+	for id, node := range i.Nodes {
+		if node.AcceptsReplicas() && !slices.Contains(leaving, id) {
+			remaining[id] = node
+		}
+	}
+	return remaining
+}
+
+// SettingsEndingWith returns the values of node n that stop applying if only the given
+// registrations remain, sorted by name. These can include a replacement of n.
+func (i *Image) SettingsEndingWith(n NodeID, registrations map[NodeID]*Node) (ending []EndingSetting) {
 	without := *i // Images are shared and immutable.
-	without.Nodes = maps.Clone(i.Nodes)
-	maps.DeleteFunc(without.Nodes, func(id NodeID, node *Node) bool { return id == n || !node.AcceptsReplicas() })
+	without.Nodes = registrations
 	remaining := slices.Collect(maps.Keys(without.Nodes))
 
 	for _, d := range i.differences {

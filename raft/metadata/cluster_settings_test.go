@@ -189,7 +189,7 @@ func TestUnmatchedNodeDoesNotShareAuthorizer(t *testing.T) {
 			t.Errorf("%s image: got authorizer %v, disabled: %t; want none", source, got, i.IsAuthorizerDisabled())
 		}
 	}
-	if got := h.m.Image().SettingsEndingWith(4); got != nil {
+	if got := h.m.Image().SettingsEndingWith(4, h.m.Image().NodesRemainingWithout(4)); got != nil {
 		t.Errorf("got ending values %v for the unmatched node, want none", got)
 	}
 
@@ -205,7 +205,8 @@ func TestSettingsEndingWithNode(t *testing.T) {
 	h := newFixture(t, 3)
 	expect := func(step string, n NodeID, want ...EndingSetting) {
 		t.Helper()
-		if got := h.m.Image().SettingsEndingWith(n); !slices.Equal(got, want) {
+		i := h.m.Image()
+		if got := i.SettingsEndingWith(n, i.NodesRemainingWithout(n)); !slices.Equal(got, want) {
 			t.Errorf("%s: got %v for node %d, want %v", step, got, n, want)
 		}
 	}

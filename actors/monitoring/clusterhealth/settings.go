@@ -36,18 +36,26 @@ func assessSettings(image *metadata.Image) (problems []Problem) {
 	return problems
 }
 
-// SettingsLossImpact describes the values that stop applying when the registered node n is removed,
-// or replaced by a node without them.
-func SettingsLossImpact(image *metadata.Image, n metadata.NodeID) (consequences []string) {
-	for _, s := range image.SettingsEndingWith(n) {
-		effect := s.Next + " applies, which can delete data"
-		if s.Name == configdef.AuthorizerClass {
-			effect = "the ACLs are not enforced"
+// SettingsLossImpact describes the values that stop applying when the given registered nodes are
+// removed, or replaced by nodes without them.
+func SettingsLossImpact(image *metadata.Image, lost ...metadata.NodeID) (consequences []string) {
+	remaining := image.NodesRemainingWithout(lost...)
+	for _, n := range lost {
+		for _, s := range image.SettingsEndingWith(n, remaining) {
+			consequences = append(consequences, DescribeEndingSetting(s, n))
 		}
-		consequences = append(consequences, fmt.Sprintf("%s: %s applies only because of node %d; without that value, %s",
-			s.Name, cmp.Or(s.Value, "an empty value"), n, effect))
 	}
 	return consequences
+}
+
+// DescribeEndingSetting explains the effect of losing the value s of node n.
+func DescribeEndingSetting(s metadata.EndingSetting, n metadata.NodeID) string {
+	effect := s.Next + " applies, which can delete data"
+	if s.Name == configdef.AuthorizerClass {
+		effect = "the ACLs are not enforced"
+	}
+	return fmt.Sprintf("%s: %s applies because of node %d, and no remaining node has it; without that value, %s",
+		s.Name, cmp.Or(s.Value, "an empty value"), n, effect)
 }
 
 // describeValues lists the nodes of each value. It numbers the values that are not public, because

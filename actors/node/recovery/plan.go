@@ -51,7 +51,7 @@ type Plan struct {
 	Steps         []Step       // Raft groups without quorum, __meta first
 	Recreations   []Recreation // partitions without a surviving replica
 	Unrecoverable []string     // partitions without a usable replica that must not be recreated
-	Consequences  []string     // effects of the two preceding lists, for the operator
+	Consequences  []string     // of the two preceding lists, and of the lost nodes' settings
 	Intact        int          // number of Raft groups that need no recovery
 }
 
@@ -80,6 +80,10 @@ type Step struct {
 // other unreported replica may be on a node that is still starting, and excluding it could split
 // the Raft group.
 func NewPlan(image *metadata.Image, lost []metadata.NodeID, survivors []Survivor) Plan {
+	return completePlan(image, planRaftGroups(image, lost, survivors))
+}
+
+func planRaftGroups(image *metadata.Image, lost []metadata.NodeID, survivors []Survivor) Plan {
 	p := Plan{
 		Lost:          slices.AppendSeq([]metadata.NodeID{}, slices.Values(lost)),
 		Steps:         []Step{},
@@ -115,6 +119,12 @@ func NewPlan(image *metadata.Image, lost []metadata.NodeID, survivors []Survivor
 			p.addLostPartition(image, part, survivors)
 		}
 	})
+	return p
+}
+
+// completePlan adds the effects on the cluster-wide settings, and the ID.
+func completePlan(image *metadata.Image, p Plan) Plan {
+	p.Consequences = append(p.Consequences, clusterhealth.SettingsLossImpact(image, p.Lost...)...)
 
 	// The operator confirms a plan by its ID. Deriving the ID from the content ensures that a
 	// confirmation does not apply to a plan that has changed since the review.
@@ -143,7 +153,7 @@ func NewMetaPlan(image *metadata.Image, lost, withoutMeta []metadata.NodeID, sur
 	}
 
 	metaOnly := &metadata.Image{Nodes: image.Nodes, RetiredIncarnations: image.RetiredIncarnations, Meta: &meta}
-	return NewPlan(metaOnly, lost, remaining)
+	return completePlan(image, planRaftGroups(metaOnly, lost, remaining))
 }
 
 // intactInMetadata returns a predicate for the replicas that the metadata lists and does not

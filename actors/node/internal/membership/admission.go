@@ -10,6 +10,7 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/component/nodectx"
 	"github.com/troupe-mq/troupe/actors/component/rpc"
+	"github.com/troupe-mq/troupe/actors/monitoring/clusterhealth"
 	"github.com/troupe-mq/troupe/actors/node/internal/replicamgr"
 	"github.com/troupe-mq/troupe/actors/replica"
 	"github.com/troupe-mq/troupe/actors/transport"
@@ -136,6 +137,9 @@ func (m *Manager) admissionCommands(req joinRequest) (commands []metadata.Comman
 		if reason := m.DiskLossBlocker(req.Node.ID); reason != "" {
 			return nil, reason
 		}
+		if reason := m.settingsLossBlocker(i, req.Node); reason != "" {
+			return nil, reason
+		}
 		commands = append(commands, metadata.Command{
 			ReplaceNode: &metadata.ReplaceNode{Node: req.Node.ID, Incarnation: existing.Incarnation},
 		})
@@ -150,6 +154,23 @@ func (m *Manager) admissionCommands(req joinRequest) (commands []metadata.Comman
 		})
 	}
 	return commands, ""
+}
+
+// settingsLossBlocker returns the reason why a replacement needs the operator's consent to end a
+// value that protects data, or "" if it ends none.
+func (m *Manager) settingsLossBlocker(i *metadata.Image, replacement metadata.Node) string {
+	// A node that is down may be replaced at the same time, in reliance on this node's value.
+	id := replacement.ID
+	remaining := i.NodesRemainingWithout(id)
+	maps.DeleteFunc(remaining, func(n metadata.NodeID, _ *metadata.Node) bool { return !m.IsLiveMember(n) })
+	remaining[id] = &replacement
+
+	ending := i.SettingsEndingWith(id, remaining)
+	if len(ending) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("the configuration of node %d has changed (%s). Start it or another node with that value, "+
+		"or run troupe cluster replace %[1]d --accept-data-loss", id, clusterhealth.DescribeEndingSetting(ending[0], id))
 }
 
 // respondsAt reports whether the node at a control address has the given disk. It prevents a
