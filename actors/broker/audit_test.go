@@ -13,9 +13,11 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sr"
 
 	"github.com/troupe-mq/troupe/actors/broker"
+	"github.com/troupe-mq/troupe/actors/broker/hooks"
 	"github.com/troupe-mq/troupe/actors/broker/registryhook"
 	"github.com/troupe-mq/troupe/actors/mirror"
 	"github.com/troupe-mq/troupe/actors/node"
@@ -23,6 +25,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/security/authz"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage/memory"
+	"github.com/troupe-mq/troupe/storage/objstore"
 	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
@@ -229,4 +232,145 @@ func TestAuditLogRecordsChangesOfMirror(t *testing.T) {
 	}
 	awaitEvent("Sync topic.partitions_added orders")
 	awaitEvent("Sync topic.config_changed orders")
+}
+
+// startAuditedBroker starts a broker with a bucket and a registry. stop ends it, and returns the
+// path of its complete audit log.
+func startAuditedBroker(t *testing.T) (b *broker.Broker, client *kgo.Client, stop func() string) {
+	t.Helper()
+	file := filepath.Join(t.TempDir(), "audit.log")
+	b, client = startConsoleBrokerWith(t, func(c *broker.Config) {
+		c.Settings = map[string]string{
+			"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+			"super.users":           "User:ANONYMOUS",
+			"object.store.url":      objstore.FileURL(t.TempDir()),
+		}
+		c.AllowAnonymousHTTP = true
+		hooksOf(c).Registry = registryhook.New("127.0.0.1:0")
+		hooksOf(c).Audit = audit.Options{
+			File: file, Allowed: []authz.Operation{authz.Create, authz.Delete, authz.Alter, authz.AlterConfigs},
+		}
+	})
+
+	return b, client, func() string {
+		stopBrokers(t, b)
+		return file
+	}
+}
+
+// postAdmin sends a change to the admin API, which must succeed.
+func postAdmin(t *testing.T, b *broker.Broker, path string) {
+	t.Helper()
+	status, body := getWithRequest(t, b, path, func(r *http.Request) { r.Method = http.MethodPost })
+	if status != http.StatusOK || strings.Contains(body, `"error":"`) {
+		t.Fatalf("POST %s: status %d: %s", path, status, body)
+	}
+}
+
+func checkAuditCounts(t *testing.T, file string, want map[string]int) {
+	t.Helper()
+	counts := countAuditEvents(t, file)
+	for event, n := range want {
+		if counts[event] != n {
+			t.Errorf("the audit log has %q %d times, want %d; all events: %v", event, counts[event], n, counts)
+		}
+	}
+}
+
+func TestAuditLogRecordsChangesOfRestore(t *testing.T) {
+	b, client, stop := startAuditedBroker(t)
+	admin, ctx := kadm.NewClient(client), t.Context()
+	check := func(_ any, err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	registry, err := sr.NewClient(sr.URLs(b.Addresses().RegistryURL), sr.HTTPClient(http.DefaultClient))
+	check(nil, err)
+
+	createTopic(t, client, "orders", 1, nil)
+	produceRecords(t, client, &kgo.Record{Topic: "orders", Value: []byte("v")})
+	commitBillingOffset(t, client, 1)
+	allowAlice(t, client, kadm.OpRead)
+	check(registry.CreateSchema(ctx, "orders-value", sr.Schema{Schema: `"int"`}))
+	check(admin.AlterUserSCRAMs(ctx, nil,
+		[]kadm.UpsertSCRAM{{User: "bob", Mechanism: kadm.ScramSha256, Iterations: 4096, Password: "secret"}}))
+	postAdmin(t, b, "/admin/backups")
+
+	check(admin.DeleteTopic(ctx, "orders"))
+	check(admin.AlterUserSCRAMs(ctx, []kadm.DeleteSCRAM{{User: "bob", Mechanism: kadm.ScramSha256}}, nil))
+	check(admin.DeleteACLs(ctx, kadm.NewACLs().AnyResource().ResourcePatternType(kadm.ACLPatternAny).
+		Allow().AllowHosts().Operations(kadm.OpAny)))
+	check(registry.DeleteSubject(ctx, "orders-value", sr.SoftDelete))
+	path := "/admin/backups/restore?all=true&yes=true&skip-existing=true&cluster=" + hooks.Node(b).Image().ClusterID
+	postAdmin(t, b, path+"&dry-run=true")
+	postAdmin(t, b, path)
+
+	const restore = "POST /admin/backups/restore "
+	checkAuditCounts(t, stop(), map[string]int{
+		restore + "topic.created orders":                                                 1,
+		restore + "user.password_set user bob":                                           1,
+		restore + "group.offsets_set billing":                                            1,
+		restore + "registry.changed subject orders-value":                                1,
+		restore + "acl.created acl ALLOW User:alice from * to READ TOPIC:LITERAL:orders": 1,
+	})
+}
+
+func TestAuditLogRecordsTargetsAndParametersOfAdminAPI(t *testing.T) {
+	b, client, stop := startAuditedBroker(t)
+	createTopic(t, client, "orders", 1, nil)
+	postAdmin(t, b, "/admin/backups")
+	points, err := hooks.Node(b).Backups().List(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	postAdmin(t, b, "/admin/backups/delete?all=true&accept-data-loss=true&dry-run=true")
+	postAdmin(t, b, "/admin/backups/delete?all=true&accept-data-loss=true")
+	postAdmin(t, b, "/admin/unpin?topic=orders&password=hunter2")
+	postAdmin(t, b, "/admin/maintenance?node=1&on=false")
+
+	file := stop()
+	checkAuditCounts(t, file, map[string]int{
+		"POST /admin/backups admin.backups restore point " + points[0].ID:               1,
+		"POST /admin/backups/delete admin.backups.delete restore point " + points[0].ID: 1,
+		"POST /admin/unpin admin.unpin orders":                                          1,
+		"POST /admin/maintenance admin.maintenance broker 1":                            1,
+	})
+
+	text, err := os.ReadFile(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	checkContains(t, string(text), `"parameters":{"node":"1","on":"false"}`, `"parameters":{"topic":"orders"}`)
+	if bytes.Contains(text, []byte("hunter2")) {
+		t.Errorf("the audit log has the value of an unknown parameter: %s", text)
+	}
+}
+
+func TestAuditLogRecordsRepeatedOffsetResets(t *testing.T) {
+	_, client, stop := startAuditedBroker(t)
+	createTopic(t, client, "orders", 1, nil)
+	createTopic(t, client, "refunds", 1, nil)
+	commit := func(group, topic string, at int64) {
+		t.Helper()
+		offsets := kadm.Offsets{topic: {0: {Topic: topic, At: at}}}
+		if err := kadm.NewClient(client).CommitAllOffsets(t.Context(), group, offsets); err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	commit("topics", "orders", 5)
+	commit("topics", "refunds", 5)
+	commit("rewind", "orders", 5)
+	commit("rewind", "orders", 2)
+	for at := range int64(20) {
+		commit("consumer", "orders", at/2)
+	}
+
+	const event = "OffsetCommit group.offsets_set "
+	checkAuditCounts(t, stop(), map[string]int{
+		event + "topics": 2, event + "refunds": 1, event + "rewind": 2, event + "consumer": 1,
+	})
 }

@@ -114,7 +114,7 @@ func (s *syncer) syncACLs(ctx context.Context, newTopics []string) error {
 	missing, err := s.missingACLs(ctx, newTopics)
 	if len(missing) > 0 && !s.dryRun {
 		command := metadata.Command{CreateACLs: &metadata.CreateACLs{ACLs: missing}}
-		err = metadata.CommandError(s.options.Audited(s.mirror.Name).Submit(ctx, command))
+		err = metadata.CommandError(s.options.Topics.Submit(s.asMirror(ctx), command))
 	}
 	if err != nil {
 		return fmt.Errorf("copying waits for the source's ACLs: %w", err)

@@ -20,6 +20,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/mirror/source"
 	"github.com/troupe-mq/troupe/actors/replica"
 	"github.com/troupe-mq/troupe/actors/schemaregistry/host"
+	"github.com/troupe-mq/troupe/actors/security/audit"
 	"github.com/troupe-mq/troupe/actors/topicadmin"
 	"github.com/troupe-mq/troupe/protocol/coordination/group"
 	"github.com/troupe-mq/troupe/raft/metadata"
@@ -43,9 +44,7 @@ type Options struct {
 	Shares   Shares
 	Dial     source.Dialer
 	Registry host.Provider
-	// Audited is like Topics, but logs and audits each change as that of the named mirror. A mirror
-	// must use it to copy topics, settings and ACLs.
-	Audited func(mirror string) topicadmin.Cluster
+	Audit    *audit.Log // may be nil
 	// LeadersChanged fires after a local replica becomes a leader, and when a new leader is announced.
 	LeadersChanged *nodectx.Signal
 	// HasSpace reports whether a node's disk can receive mirrored records.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/troupe-mq/troupe/actors"
+	"github.com/troupe-mq/troupe/actors/component/adminlog"
 	"github.com/troupe-mq/troupe/actors/internal/stall"
 	"github.com/troupe-mq/troupe/actors/mirror/source"
 	"github.com/troupe-mq/troupe/actors/topicadmin"
@@ -207,7 +208,8 @@ func (s *syncer) syncTopic(
 ) error {
 	from := s.layout.Topics[name]
 	t := s.topics[name]
-	cluster := s.options.Audited(s.mirror.Name)
+	cluster := s.options.Topics
+	ctx = s.asMirror(ctx)
 	switch {
 	case from.Err != nil:
 		return from.Err
@@ -233,6 +235,11 @@ func (s *syncer) syncTopic(
 		return topicadmin.SetConfigs(ctx, cluster, t, changed)
 	}
 	return nil
+}
+
+// asMirror returns a context whose changes are logged as those of the mirror.
+func (s *syncer) asMirror(ctx context.Context) context.Context {
+	return adminlog.WithRequester(ctx, adminlog.Mirror(s.mirror.Name, s.node.Log, s.options.Audit))
 }
 
 // changedSettings returns the overrides that give t the effective settings of its source, or

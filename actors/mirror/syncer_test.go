@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -67,7 +68,7 @@ func TestNewTopicsShareCommitsAndReplicaLimit(t *testing.T) {
 			layout.Topics[fmt.Sprint("t", i)] = source.Topic{Partitions: make([]source.Partition, 1), Replicas: 1}
 		}
 
-		node := nodectx.New(nodectx.Options{Runtime: actors.Goroutines{}})
+		node := nodectx.New(nodectx.Options{Runtime: actors.Goroutines{}, Log: slog.New(slog.DiscardHandler)})
 		image := *node.Image()
 		image.Nodes = map[metadata.NodeID]*metadata.Node{1: {ID: 1}}
 		node.SetImage(&image)
@@ -75,9 +76,8 @@ func TestNewTopicsShareCommitsAndReplicaLimit(t *testing.T) {
 
 		m := &metadata.Mirror{Name: "m", Options: metadata.MirrorOptions{Topics: ".*"}}
 		selector, _ := source.NewSelector(m.Options)
-		audited := func(string) topicadmin.Cluster { return cluster }
 		s := syncer{
-			Service: NewService(node, Options{Topics: cluster, Audited: audited}), mirror: m,
+			Service: NewService(node, Options{Topics: cluster}), mirror: m,
 			client: fixedLayout{layout: layout}, selector: selector,
 		}
 		if err := s.syncTopics(t.Context()); err != nil {

@@ -1,9 +1,7 @@
 package node
 
 import (
-	"github.com/troupe-mq/troupe/actors/kafka/handler"
 	"github.com/troupe-mq/troupe/actors/mirror"
-	"github.com/troupe-mq/troupe/actors/topicadmin"
 	"github.com/troupe-mq/troupe/protocol/memshare"
 )
 
@@ -24,8 +22,6 @@ func (b *builder) newMirrorService() *mirror.Service {
 		LeadersChanged: b.leaders.Updates(),
 		HasSpace:       b.space.HasImportSpace,
 		MemoryBytes:    memshare.Mirrors.Of(b.config.Memory),
-		Audited: func(name string) topicadmin.Cluster {
-			return handler.LogMirrorChanges(b.cluster(), b.nodeCtx.Log, name)
-		},
+		Audit:          b.config.Audit,
 	})
 }

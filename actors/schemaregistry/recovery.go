@@ -5,7 +5,9 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/troupe-mq/troupe/actors/component/adminlog"
 	"github.com/troupe-mq/troupe/actors/schemaregistry/host"
+	"github.com/troupe-mq/troupe/actors/security/authz"
 	"github.com/troupe-mq/troupe/protocol/recordcodec"
 	"github.com/troupe-mq/troupe/protocol/registry"
 	"github.com/troupe-mq/troupe/raft/metadata"
@@ -38,7 +40,12 @@ func (s *Service) Merge(ctx context.Context, r host.MergeRequest) (host.MergeRep
 	merged, err := origin.MergeInto(state.SkipPresent(func(c registry.Command) (registry.Result, error) {
 		ctx, cancel := s.node.Timeout(ctx, RequestTimeout)
 		defer cancel()
-		return s.Execute(ctx, c)
+
+		result, err := s.Execute(ctx, c)
+		if err == nil && result.Merged != "" {
+			adminlog.RequesterOf(ctx).LogChange(adminlog.RegistryChanged(authz.Create, string(c.Operation), c.Subject))
+		}
+		return result, err
 	}), selected, r.Related)
 
 	for _, m := range merged {

@@ -35,8 +35,6 @@ var uncheckedLookupAllowlist = map[string]string{
 	"cluster_reassignments.go":         "authorized on the cluster resource",
 	"cluster_routing.go":               "reveals only whether a broker is a leader",
 	"config_list_resources.go":         "authorized on the cluster resource",
-	"event_commands.go":                "writes topic names only to the node log",
-	"event_settings.go":                "writes topic settings only to the node log and the audit log",
 	"fetch_follower.go":                "ClusterAction permission covers all topics",
 	"fetch_offset_for_leader_epoch.go": "ClusterAction permission covers all topics",
 	"group_consumer_describe.go":       "authorizes the topics in the response",

@@ -22,7 +22,6 @@ import (
 	"github.com/troupe-mq/troupe/actors/tiering"
 	"github.com/troupe-mq/troupe/actors/topicadmin"
 	"github.com/troupe-mq/troupe/actors/transport"
-	"github.com/troupe-mq/troupe/protocol/configdef"
 	"github.com/troupe-mq/troupe/protocol/coordination/group"
 	"github.com/troupe-mq/troupe/protocol/coordination/sharestate"
 	"github.com/troupe-mq/troupe/protocol/coordination/txn"
@@ -435,18 +434,6 @@ func (m *Manager) Restore(ctx context.Context, req backup.RestoreRequest, t *bac
 	default:
 		m.node.Log.Info("restore finished", "event", "backup.restored", "point", report.Point.ID,
 			"source_cluster_id", report.Point.ClusterID, "topics", len(report.Topics))
-		m.logRestoredDefaults(report.Defaults)
 	}
 	return report, err
-}
-
-// logRestoredDefaults logs the broker settings of a restore, which sets only those without a value.
-func (m *Manager) logRestoredDefaults(defaults map[string]string) {
-	if len(defaults) == 0 {
-		return
-	}
-
-	changes := configdef.BrokerChanges(nil, configdef.SetAll(defaults), false)
-	m.node.Log.Info("restore changed the broker configuration",
-		append([]any{"event", "broker.config_changed", "broker", "all"}, configdef.ChangeAttrs(changes)...)...)
 }

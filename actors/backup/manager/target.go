@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/troupe-mq/troupe/actors/backup"
+	"github.com/troupe-mq/troupe/actors/component/adminlog"
 	"github.com/troupe-mq/troupe/actors/component/rpc"
 	"github.com/troupe-mq/troupe/actors/replica"
 	"github.com/troupe-mq/troupe/actors/schemaregistry/host"
@@ -176,7 +177,7 @@ func (t target) internalTopic(ctx context.Context, name string) (*metadata.Topic
 }
 
 func (t target) RestoreGroup(ctx context.Context, r backup.GroupRequest) error {
-	return t.retry(ctx, r.Topic, func(*metadata.Topic) error {
+	return t.retry(ctx, r.Topic, func(restored *metadata.Topic) error {
 		// Describing or deleting a share group needs the share coordinators, even without offsets.
 		if len(r.SharePartitions) > 0 {
 			if _, err := t.internalTopic(ctx, metadata.ShareGroupState); err != nil {
@@ -185,11 +186,17 @@ func (t target) RestoreGroup(ctx context.Context, r backup.GroupRequest) error {
 		}
 
 		topic, err := t.internalTopic(ctx, metadata.ConsumerOffsets)
+		if err != nil {
+			return err
+		}
+
+		p := topic.Partitions[coordination.PartitionOf(string(r.Group), len(topic.Partitions))]
+		_, err = t.m.callLeader(p, func(leader metadata.NodeID) (restoreResult, error) {
+			return call(ctx, t.m, groupRPC, retryTimeout, leader, r)
+		})
 		if err == nil {
-			p := topic.Partitions[coordination.PartitionOf(string(r.Group), len(topic.Partitions))]
-			_, err = t.m.callLeader(p, func(leader metadata.NodeID) (restoreResult, error) {
-				return call(ctx, t.m, groupRPC, retryTimeout, leader, r)
-			})
+			change := adminlog.OffsetsSet(string(r.Group)).WithTopics([]string{restored.Name}, "topics", restored.Name)
+			adminlog.RequesterOf(ctx).LogChange(change)
 		}
 		return err
 	})

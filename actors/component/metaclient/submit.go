@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/troupe-mq/troupe/actors"
+	"github.com/troupe-mq/troupe/actors/component/adminlog"
 	"github.com/troupe-mq/troupe/actors/component/rpc"
 	"github.com/troupe-mq/troupe/actors/replica"
 	"github.com/troupe-mq/troupe/protocol"
@@ -65,7 +66,8 @@ var errExpiredBeforeSubmit = protocol.Errorf(kerr.RequestTimedOut, "timed out be
 const submitRetryInterval = 50 * time.Millisecond
 
 // Submit commits a command to the metadata Raft group, forwarding it to the leader if necessary. It
-// returns once the local image includes the result. The change is charged to metadata.CallerOf(ctx).
+// returns once the local image includes the result. The change is charged to metadata.CallerOf(ctx),
+// and logged for adminlog.RequesterOf(ctx).
 //
 // A block of producer IDs is usable without the image, so that a pause of this node's disk delays
 // no new producer.
@@ -75,7 +77,11 @@ func (cl *Client) Submit(ctx context.Context, c metadata.Command) (metadata.Resu
 		outcome, err := cl.retryUntilAccepted(ctx, attempt)
 		return outcome.result(), err
 	}
-	return cl.RetryOnLeader(ctx, attempt)
+
+	logOutcome := adminlog.TrackCommand(ctx, cl.Image(), c)
+	result, err := cl.RetryOnLeader(ctx, attempt)
+	logOutcome(result, err)
+	return result, err
 }
 
 // Commit is like Submit, but returns the rejection of a command as an error.

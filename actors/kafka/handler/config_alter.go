@@ -152,7 +152,7 @@ func (c *Call) incrementalAlter(
 		if err := c.AuthorizeCluster(authz.AlterConfigs); err != nil {
 			return err
 		}
-		return alterLogger(c.Cluster, want, validateOnly)
+		return c.alterLogger(want, validateOnly)
 	}
 
 	return retryConflicts(func() error { return c.tryIncrementalAlter(ctx, want, validateOnly, out) })

@@ -7,6 +7,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/troupe-mq/troupe/actors/component/adminlog"
+	"github.com/troupe-mq/troupe/actors/security/authz"
 	"github.com/troupe-mq/troupe/protocol"
 )
 
@@ -55,8 +57,8 @@ func describeLogger(c BrokerConfig, names []string) []kmsg.DescribeConfigsRespon
 }
 
 // alterLogger validates a log level change and applies it unless validateOnly is set.
-func alterLogger(c Cluster, want kmsg.IncrementalAlterConfigsRequestResource, validateOnly bool) error {
-	if err := checkLogger(c, want.ResourceName); err != nil {
+func (c *Call) alterLogger(want kmsg.IncrementalAlterConfigsRequestResource, validateOnly bool) error {
+	if err := checkLogger(c.Cluster, want.ResourceName); err != nil {
 		return err
 	}
 
@@ -69,7 +71,11 @@ func alterLogger(c Cluster, want kmsg.IncrementalAlterConfigsRequestResource, va
 	}
 
 	if level != "" && !validateOnly {
-		c.SetLogLevel(level)
+		// The change is logged first, because the new level may suppress it.
+		change := adminlog.NewChange("admin.log.level", "changing log level", "from", c.Cluster.LogLevel(), "to", level)
+		change.Parameters = map[string][]string{"level": {level}}
+		c.requester().LogChange(change.On(authz.AlterConfigs, adminlog.ClusterPart("broker "+want.ResourceName)))
+		c.Cluster.SetLogLevel(level)
 	}
 	return nil
 }

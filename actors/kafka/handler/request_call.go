@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/troupe-mq/troupe/actors"
+	"github.com/troupe-mq/troupe/actors/component/adminlog"
 	"github.com/troupe-mq/troupe/actors/kafka/server"
 	"github.com/troupe-mq/troupe/actors/monitoring/inflight"
 	"github.com/troupe-mq/troupe/actors/monitoring/logthrottle"
@@ -26,6 +27,7 @@ type Call struct {
 	shares       Shares
 	log          *slog.Logger
 	repeats      *logthrottle.Keyed // nil disables event logging
+	commits      *commitSeries      // set together with repeats
 	failures     *failureTracker    // nil disables the tracking of server errors
 	pending      *server.Pending
 	usage        *quotaUsage // nil if no quotas apply
@@ -58,7 +60,8 @@ func (c *Call) logMalformedBatch(topic string, partition int32, err error) {
 func (c *Call) Go(f func()) { c.Cluster.Runtime().Go(f) }
 
 // contextWithTimeout returns a context that is canceled after ms milliseconds or when the
-// connection closes. It charges metadata changes to the client. The caller must call the cancel function.
+// connection closes. Its metadata changes are charged to the client, and logged with its principal.
+// The caller must call the cancel function.
 func (c *Call) contextWithTimeout(ms int32) (context.Context, context.CancelFunc) {
 	ctx, cancel := c.Cluster.Runtime().Timeout(context.Background(), time.Duration(max(ms, 0))*time.Millisecond)
 
@@ -68,7 +71,7 @@ func (c *Call) contextWithTimeout(ms int32) (context.Context, context.CancelFunc
 		cancel()
 		c.Cluster.InFlight().Release(inflight.Waits, 1)
 	})
-	return metadata.WithCaller(ctx, c.Tenant), cancel
+	return adminlog.WithRequester(metadata.WithCaller(ctx, c.Tenant), c.requester()), cancel
 }
 
 // wakeReason is the reason that awaitRecords returned.

@@ -19,6 +19,7 @@ type Table struct {
 	cluster       Cluster
 	log           *slog.Logger
 	repeats       logthrottle.Keyed
+	commits       commitSeries
 	failures      failureTracker
 	listings      listingQueues
 	sessions      *fetchSessions
@@ -96,11 +97,11 @@ func (t *Table) Handle(r *server.Request, p *server.Pending) {
 		shares:       t.shares,
 		log:          t.log,
 		repeats:      &t.repeats,
+		commits:      &t.commits,
 		failures:     &t.failures,
 		pending:      p,
 	}
 	handle := t.handlers[r.Body.Key()].handle
-	c.logMetadataChanges()
 
 	// Quotas do not apply before authentication. Otherwise all connecting clients would share one
 	// user's quota and throttle each other.

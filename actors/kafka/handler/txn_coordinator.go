@@ -5,6 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/troupe-mq/troupe/actors/component/adminlog"
 	"github.com/troupe-mq/troupe/actors/coordinator"
 	"github.com/troupe-mq/troupe/actors/security/authz"
 	"github.com/troupe-mq/troupe/protocol"
@@ -50,12 +51,12 @@ func (c *Call) allocateProducerID() (int64, bool) {
 func (c *Call) initTransactionalProducer(request *kmsg.InitProducerIDRequest) {
 	c.transactions.WaitForProducerIDs(producerIDTimeout)
 	c.Transaction(*request.TransactionalID, authz.Write).Do(func(now int64, coord *txn.Coordinator) {
-		id := logLabel(*request.TransactionalID)
+		id := adminlog.Label(*request.TransactionalID)
 		from := c.requester()
 		before := coord.Describe(*request.TransactionalID)
 		coord.InitProducerID(now, request, c.Respond)
 		if before.State == "Ongoing" && coord.Describe(before.TransactionalID).State != before.State {
-			from.logChange(transactionAborted(id, before))
+			from.LogChange(transactionAborted(id, before))
 		}
 	}, func(err *protocol.Error) {
 		r := request.ResponseKind().(*kmsg.InitProducerIDResponse)

@@ -34,16 +34,6 @@ func (k *Keyed) Allow(now time.Time, key any, interval time.Duration) bool {
 // AllowN permits n lines of key per interval. With a permitted line, it returns the number
 // suppressed since the previous line.
 func (k *Keyed) AllowN(now time.Time, key any, interval time.Duration, n int) (allowed bool, suppressed int) {
-	return k.allow(now, key, interval, n, false)
-}
-
-// AllowFirst permits only the first line of a series, which ends when key has been absent for gap.
-func (k *Keyed) AllowFirst(now time.Time, key any, gap time.Duration) bool {
-	allowed, _ := k.allow(now, key, gap, 1, true)
-	return allowed
-}
-
-func (k *Keyed) allow(now time.Time, key any, interval time.Duration, n int, extend bool) (bool, int) {
 	hash := maphash.Comparable(seed, key)
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -54,9 +44,6 @@ func (k *Keyed) allow(now time.Time, key any, interval time.Duration, n int, ext
 	}
 	if !known || now.Sub(w.start).Abs() >= interval { // the clock can jump back
 		w.start, w.lines = now, 0
-	}
-	if extend {
-		w.start = now
 	}
 
 	if w.lines >= n {

@@ -8,13 +8,11 @@ import (
 func TestKeyed(t *testing.T) {
 	var k Keyed
 	for _, c := range []struct {
-		second       int64
-		allow, first bool
-	}{{100, true, true}, {109, false, false}, {110, true, false}, {120, true, true}, {50, true, true}} {
-		now, interval := time.Unix(c.second, 0), 10*time.Second
-		allow, first := k.Allow(now, "a", interval), k.AllowFirst(now, "b", interval)
-		if allow != c.allow || first != c.first {
-			t.Errorf("got Allow %v and AllowFirst %v, want %+v", allow, first, c)
+		second int64
+		allow  bool
+	}{{100, true}, {109, false}, {110, true}, {120, true}, {50, true}} {
+		if allow := k.Allow(time.Unix(c.second, 0), "a", 10*time.Second); allow != c.allow {
+			t.Errorf("got Allow %v, want %+v", allow, c)
 		}
 	}
 

@@ -70,9 +70,11 @@ type Decision struct {
 
 // Change describes an administrative change.
 type Change struct {
-	Event         string // name of the node log's event, such as topic.deleted
-	Resources     []authz.Resource
-	Settings      []configdef.Change
+	Event     string // name of the node log's event, such as topic.deleted
+	Resources []authz.Resource
+	Settings  []configdef.Change
+	// Parameters holds the values of each parameter of an admin API request.
+	Parameters    map[string][]string
 	IsUnconfirmed bool // the change was submitted, and may have been committed
 	// IsRoutine means that applications make the same change, so its exemption from the rate limits
 	// ends if the principal repeats it on the first resource.

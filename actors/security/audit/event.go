@@ -2,6 +2,7 @@ package audit
 
 import (
 	"cmp"
+	"strings"
 	"time"
 
 	"github.com/troupe-mq/troupe/actors/security/authz"
@@ -67,10 +68,11 @@ type product struct {
 
 // unmapped holds fields that OCSF does not define.
 type unmapped struct {
-	Node    int32           `json:"node"`
-	Dropped int             `json:"dropped,omitempty"` // decisions dropped since the previous event
-	Event   string          `json:"event,omitempty"`   // see Change.Event
-	Changes []settingChange `json:"changes,omitempty"`
+	Node       int32             `json:"node"`
+	Dropped    int               `json:"dropped,omitempty"` // decisions dropped since the previous event
+	Event      string            `json:"event,omitempty"`   // see Change.Event
+	Changes    []settingChange   `json:"changes,omitempty"`
+	Parameters map[string]string `json:"parameters,omitempty"` // repeated values are joined by commas
 }
 
 // settingChange is the encoding of a configdef.Change.
@@ -99,6 +101,9 @@ var activities = map[authz.Operation]int{
 	authz.Write: 3, authz.Alter: 3, authz.AlterConfigs: 3, authz.IdempotentWrite: 3,
 }
 
+// maxParameterBytes limits each parameter of an event. It allows for a mirror's patterns.
+const maxParameterBytes = 4096
+
 // newEvent converts d to an OCSF event. It truncates names, because even an unauthorized client can
 // send arbitrarily long ones.
 func (l *Log) newEvent(d Decision, now time.Time) event {
@@ -123,6 +128,11 @@ func (l *Log) newEvent(d Decision, now time.Time) event {
 	for _, c := range change.Settings {
 		changes = append(changes, settingChange(c))
 	}
+	parameters := make(map[string]string, len(change.Parameters))
+	for name, values := range change.Parameters {
+		joined := strings.Join(values, ",")
+		parameters[name] = joined[:min(len(joined), maxParameterBytes)]
+	}
 
 	return event{
 		Category: applicationActivity,
@@ -144,6 +154,8 @@ func (l *Log) newEvent(d Decision, now time.Time) event {
 			Version: "1.1.0",
 			Product: product{Name: "Troupe", Vendor: "Troupe", Version: l.options.Version},
 		},
-		Unmapped: &unmapped{Node: l.options.Node, Dropped: l.dropped, Event: change.Event, Changes: changes},
+		Unmapped: &unmapped{
+			Node: l.options.Node, Dropped: l.dropped, Event: change.Event, Changes: changes, Parameters: parameters,
+		},
 	}
 }

@@ -158,11 +158,13 @@ func streamBackup[Req any](
 		}
 
 		var progress backup.Tracker
-		var rejected bool // written before the result is sent
+		var report backup.Report // written before the result is sent
+		var rejected bool        // likewise
 		result := make(chan adminapi.BackupEvent, 1)
 		panicked := make(chan error, 1)
 		panics.Go("backup", func(err error) { panicked <- err }, func() {
-			report, err := run(s, r.Context(), req, &progress)
+			var err error
+			report, err = run(s, r.Context(), req, &progress)
 			last := adminapi.BackupEvent{Report: toBackupReport(report)}
 			if err != nil {
 				last.Error = err.Error()
@@ -188,6 +190,11 @@ func streamBackup[Req any](
 			event.Progress = toBackupProgress(progress.Get())
 			_ = json.NewEncoder(w).Encode(event) // A client disconnect also cancels the operation.
 			_ = http.NewResponseController(w).Flush()
+		}
+
+		// A request can select points by time, or create one.
+		for _, p := range append(report.Deleted, report.Point) {
+			httpauth.AddParameter(w, "point", p.ID)
 		}
 
 		// The first event was sent with status 200, so the log needs the actual outcome.

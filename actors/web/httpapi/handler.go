@@ -119,7 +119,7 @@ func newMux(o Options) *httplimit.Mux {
 
 	registerDisruptionRoutes(m, n)
 	registerAdminRoutes(m, n, g)
-	registerMirrorRoutes(m, o.Mirrors, g)
+	registerMirrorRoutes(m, n, o.Mirrors, g)
 	registerDebugRoutes(m, n, g)
 	registerBackupRoutes(m, n, o.Backups, g)
 	return m

@@ -6,6 +6,8 @@ import (
 	"log/slog"
 	"net/http"
 	"strings"
+
+	"github.com/troupe-mq/troupe/actors/web/httpauth"
 )
 
 // logLevelHandler returns the minimum log level on GET and sets it on PUT to debug, info, warn or
@@ -22,6 +24,7 @@ func logLevelHandler(level *slog.LevelVar, log *slog.Logger) http.HandlerFunc {
 
 			before := level.Level()
 			level.Set(next)
+			httpauth.AddParameter(w, "level", strings.ToLower(next.String()))
 			log.Warn("log level changed", "from", before, "to", next, "remote_addr", r.RemoteAddr)
 		}
 

@@ -6,9 +6,7 @@ import (
 	"strings"
 
 	"github.com/troupe-mq/troupe/actors/internal/reqmem"
-	"github.com/troupe-mq/troupe/actors/security/audit"
 	"github.com/troupe-mq/troupe/actors/security/authz"
-	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/protocol/fairshare"
 	"github.com/troupe-mq/troupe/protocol/sasl"
 )
@@ -124,24 +122,4 @@ func (g *Gate) TenantOf(v Caller) fairshare.Tenant {
 	rules, ok := g.options.Access().(*authz.Rules)
 	isSuperUser := ok && rules.IsSuperUser(v.Principal)
 	return fairshare.Tenant{ID: fairshare.IDOf(v.Principal.String()), Admin: isSuperUser}
-}
-
-// LogRegistryChange records a change of the schema registry in the node log, which names the
-// registry's operation, and in the audit log, which classifies it as o.
-func (g *Gate) LogRegistryChange(r *http.Request, v Caller, o authz.Operation, operation, subject string) {
-	if v.IsAdmin {
-		v.Principal = adminPrincipal
-	}
-
-	const event = "registry.changed"
-	g.options.Logger.Info("schema registry changed", "event", event, "operation", operation,
-		"subject", protocol.SanitizeLabel(subject), "principal", protocol.SanitizeLabel(v.Principal.String()),
-		"client", r.RemoteAddr)
-
-	d := auditRequest(r, v, o)
-	d.Allowed, d.IsExempt = true, true
-	d.Change = &audit.Change{
-		Event: event, Resources: []authz.Resource{{Kind: authz.Cluster, Name: "subject " + subject}},
-	}
-	g.options.Audit.Record(d)
 }

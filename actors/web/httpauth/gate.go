@@ -366,16 +366,32 @@ func (g *Gate) RequireAlter(next http.HandlerFunc) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		v, denial := g.authorizeChange(r)
 		g.writeAuditEvent(r, v, authz.Alter, denial)
+		if denial != nil {
+			g.logDeniedChange(r, v, denial)
+		}
 
-		recorder := &statusRecorder{ResponseWriter: w, status: http.StatusOK}
-		g.serveOrDeny(recorder, r, denial, next)
-		g.logChange(r, v, denial, recorder.status)
+		g.serveOrDeny(w, r, denial, func(w http.ResponseWriter, r *http.Request) { g.serveChange(w, r, v, next) })
 	}
 }
 
 // writeAuditEvent records an authorization decision on the cluster resource.
 func (g *Gate) writeAuditEvent(r *http.Request, v Caller, o authz.Operation, denial *Denial) {
+	if g.isTokenDiscovery(r, denial) {
+		markDenialAudited(r, denial)
+		return
+	}
 	g.auditResource(r, v, o, authz.ClusterResource, denial)
+}
+
+// isTokenDiscovery reports whether a denial only directs the client to the local token. The client
+// then repeats the request, with or without the token, and the result of that attempt is logged.
+func (g *Gate) isTokenDiscovery(r *http.Request, denial *Denial) bool {
+	if denial == nil || denial.Code != http.StatusUnauthorized || r.Header.Get(tokenDiscoveryHeader) == "" {
+		return false
+	}
+
+	needsToken := r.Header.Get("Authorization") == "" || denial.needsToken
+	return needsToken && g.LocalTokenChallenge(r) != ""
 }
 
 func (g *Gate) auditResource(r *http.Request, v Caller, o authz.Operation, resource authz.Resource, denial *Denial) {
@@ -469,7 +485,7 @@ func (g *Gate) LocalTokenChallenge(r *http.Request) string {
 	if g.options.LocalToken == nil || !isLocal {
 		return ""
 	}
-	return fmt.Sprintf("Bearer token_file=%q", g.options.LocalToken.File)
+	return fmt.Sprintf("%s%q", tokenFilePrefix, g.options.LocalToken.File)
 }
 
 // writeChallenge sets the WWW-Authenticate headers.

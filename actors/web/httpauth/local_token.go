@@ -75,6 +75,10 @@ func (t *LocalToken) valueOrEmpty() string {
 // (RFC 6750).
 const insufficientScopeChallenge = `Bearer error="insufficient_scope"`
 
+// tokenDiscoveryHeader marks a request that the client will repeat if the response names the local
+// token, so that the node need not log that response as a denial.
+const tokenDiscoveryHeader = "Troupe-Token-Discovery"
+
 // WithLocalToken returns a RoundTripper that sends requests through base. If a node on this machine
 // finds the credentials missing or insufficient, it repeats the request with that node's local
 // token, provided that the file is readable. A request with a body must have GetBody.
@@ -90,23 +94,26 @@ func (t localTokenTransport) RoundTrip(r *http.Request) (*http.Response, error) 
 		peer, _ = netip.ParseAddrPort(c.Conn.RemoteAddr().String())
 	}})
 
-	resp, err := t.base.RoundTrip(r.WithContext(traced))
+	first := r.Clone(traced)
+	first.Header.Set(tokenDiscoveryHeader, "1")
+	resp, err := t.base.RoundTrip(first)
 	if err != nil || !needsLocalToken(resp) {
 		return resp, err
-	}
-	token := ReadLocalToken(resp, peer)
-	if token == "" {
-		return resp, nil
 	}
 	_ = resp.Body.Close() // The body is not needed.
 
 	r = r.Clone(r.Context())
-	r.Header.Set("Authorization", "Bearer "+token)
 	if r.GetBody != nil {
 		if r.Body, err = r.GetBody(); err != nil {
 			return nil, err
 		}
 	}
+
+	token := ReadLocalToken(resp, peer)
+	if token == "" {
+		return t.base.RoundTrip(r) // The node logs this denial.
+	}
+	r.Header.Set("Authorization", "Bearer "+token)
 
 	// The token may go only to the peer that was checked, so the retry bypasses DNS and proxies.
 	pinned := t.base.Clone()
@@ -122,11 +129,15 @@ func (t localTokenTransport) RoundTrip(r *http.Request) (*http.Response, error) 
 // should not after invalid credentials, because that would hide the mistake.
 func needsLocalToken(resp *http.Response) bool {
 	sentCredentials := resp.Request.Header.Get("Authorization") != ""
-	wereInsufficient := slices.Contains(resp.Header.Values("WWW-Authenticate"), insufficientScopeChallenge)
-	return resp.StatusCode == http.StatusUnauthorized && (!sentCredentials || wereInsufficient)
+	challenges := resp.Header.Values("WWW-Authenticate")
+	wereInsufficient := slices.Contains(challenges, insufficientScopeChallenge)
+	namesToken := slices.ContainsFunc(challenges, func(c string) bool { return strings.HasPrefix(c, tokenFilePrefix) })
+	return resp.StatusCode == http.StatusUnauthorized && namesToken && (!sentCredentials || wereInsufficient)
 }
 
-var tokenFileChallenge = regexp.MustCompile(`^Bearer token_file="([^"\\]+)"$`)
+const tokenFilePrefix = "Bearer token_file="
+
+var tokenFileChallenge = regexp.MustCompile(`^` + tokenFilePrefix + `"([^"\\]+)"$`)
 
 // ReadLocalToken reads the token file that a 401 response names. peer is the remote address of that
 // response's connection, and the caller must send the token only there. It returns "" if the file

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 
+	"github.com/troupe-mq/troupe/actors/component/adminlog"
 	"github.com/troupe-mq/troupe/actors/component/metaclient"
 	"github.com/troupe-mq/troupe/actors/component/rpc"
 	"github.com/troupe-mq/troupe/actors/supervisor"
@@ -23,7 +24,7 @@ type placeRequest struct {
 }
 
 // Place sends r to the supervisor on the metadata leader, which selects the nodes and commits the resulting command.
-// Results, errors and retries are the same as for Submit.
+// Results, errors, retries and logging are the same as for Submit.
 //
 // Any node accepts topic creation. If each selected nodes from its own image, concurrent requests
 // would all select the same least loaded node. The supervisor also counts the placements that are
@@ -31,7 +32,10 @@ type placeRequest struct {
 // add a round trip, and the reservation would need an expiry time in case the sender fails
 // (ADR 15).
 func (pl *Placer) Place(ctx context.Context, r supervisor.Request) (metadata.Result, error) {
-	return pl.Metadata.RetryOnLeader(ctx, func() (outcome, error) { return pl.placeOnce(ctx, r) })
+	logOutcome := adminlog.TrackPlacement(ctx, pl.nodeCtx.Image(), r)
+	result, err := pl.Metadata.RetryOnLeader(ctx, func() (outcome, error) { return pl.placeOnce(ctx, r) })
+	logOutcome(result, err)
+	return result, err
 }
 
 // placeOnce sends r to the current metadata leader.

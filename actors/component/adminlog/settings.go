@@ -1,4 +1,4 @@
-package handler
+package adminlog
 
 import (
 	"fmt"
@@ -13,48 +13,48 @@ import (
 // that precedes the command.
 
 // withSettings adds the old and new values of a resource's settings to a change.
-func (c adminChange) withSettings(resource authz.Resource, settings []configdef.Change) adminChange {
+func (c Change) withSettings(resource authz.Resource, settings []configdef.Change) Change {
 	c.attrs = append(c.attrs, configdef.ChangeAttrs(settings)...)
 	c.settings = settings
-	return c.on(authz.AlterConfigs, resource)
+	return c.On(authz.AlterConfigs, resource)
 }
 
-func topicConfigChanged(image *metadata.Image, c *metadata.AlterConfigs) adminChange {
-	t, missing := topicByNameOrID(image, "", *c.Topic, true)
-	if missing != nil {
+func topicConfigChanged(image *metadata.Image, c *metadata.AlterConfigs) Change {
+	t := image.ByID[*c.Topic]
+	if t == nil {
 		t = new(metadata.Topic) // The command will be rejected.
 	}
 
-	change := newAdminChange("topic.config_changed", "topic configuration changed",
+	change := NewChange("topic.config_changed", "topic configuration changed",
 		"topic", t.Name, "replace_all", c.Replace)
-	return change.withSettings(topicResource(t.Name), configdef.Changes(t.Configs, c.Set, c.Replace))
+	return change.withSettings(Topic(t.Name), configdef.Changes(t.Configs, c.Set, c.Replace))
 }
 
-func brokerConfigChanged(image *metadata.Image, c *metadata.AlterConfigs) adminChange {
+func brokerConfigChanged(image *metadata.Image, c *metadata.AlterConfigs) Change {
 	broker := "all"
 	if *c.Node != metadata.DefaultNode {
 		broker = fmt.Sprint(*c.Node)
 	}
 
-	change := newAdminChange("broker.config_changed", "broker configuration changed",
+	change := NewChange("broker.config_changed", "broker configuration changed",
 		"broker", broker, "replace_all", c.Replace)
-	return change.withSettings(clusterPart("broker "+broker),
+	return change.withSettings(ClusterPart("broker "+broker),
 		configdef.BrokerChanges(image.NodeConfigs[*c.Node], c.Set, c.Replace))
 }
 
-func groupConfigChanged(image *metadata.Image, c *metadata.AlterGroup) adminChange {
-	change := newAdminChange("group.config_changed", "group configuration changed", "group", logLabel(c.Group))
+func groupConfigChanged(image *metadata.Image, c *metadata.AlterGroup) Change {
+	change := NewChange("group.config_changed", "group configuration changed", "group", Label(c.Group))
 	return change.withSettings(groupResource(c.Group), configdef.Changes(image.GroupConfigs[c.Group], c.Set, c.Replace))
 }
 
-func subscriptionChanged(image *metadata.Image, c *metadata.AlterClientMetrics) adminChange {
-	change := newAdminChange("client_metrics.changed", "client metrics subscription changed",
-		"subscription", logLabel(c.Name))
-	return change.withSettings(clusterPart("client-metrics "+c.Name),
+func subscriptionChanged(image *metadata.Image, c *metadata.AlterClientMetrics) Change {
+	change := NewChange("client_metrics.changed", "client metrics subscription changed",
+		"subscription", Label(c.Name))
+	return change.withSettings(ClusterPart("client-metrics "+c.Name),
 		configdef.Changes(image.ClientMetrics[c.Name], c.Set, c.Replace))
 }
 
-func quotasChanged(image *metadata.Image, c *metadata.AlterClientQuotas) (all []adminChange) {
+func quotasChanged(image *metadata.Image, c *metadata.AlterClientQuotas) (all []Change) {
 	format := func(limit float64) string { return strconv.FormatFloat(limit, 'f', -1, 64) }
 	for _, e := range c.Entries {
 		before := make(map[string]string)
@@ -72,9 +72,9 @@ func quotasChanged(image *metadata.Image, c *metadata.AlterClientQuotas) (all []
 			}
 		}
 
-		change := newAdminChange("quota.changed", "client quota changed", "quota_user", logLabel(e.Entity.User),
-			"quota_client_id", logLabel(e.Entity.ClientID), "quota_ip", logLabel(e.Entity.IP))
-		all = append(all, change.withSettings(clusterPart(quotaName(e.Entity)), configdef.Changes(before, set, false)))
+		change := NewChange("quota.changed", "client quota changed", "quota_user", Label(e.Entity.User),
+			"quota_client_id", Label(e.Entity.ClientID), "quota_ip", Label(e.Entity.IP))
+		all = append(all, change.withSettings(ClusterPart(quotaName(e.Entity)), configdef.Changes(before, set, false)))
 	}
 	return all
 }

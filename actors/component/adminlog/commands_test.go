@@ -1,6 +1,7 @@
-package handler
+package adminlog
 
 import (
+	"reflect"
 	"slices"
 	"testing"
 
@@ -86,6 +87,42 @@ func TestTokenEventsNameTokenAndOwner(t *testing.T) {
 		isAudited := len(change.resources) == 1 && change.resources[0].Name == tc.want
 		if !isAudited || !slices.Contains(change.attrs, any(tc.want)) {
 			t.Errorf("got resources %v and attributes %v, want both to name %q", change.resources, change.attrs, tc.want)
+		}
+	}
+}
+
+// A new kind of command must be logged, unless no Kafka client, mirror or restore can cause it.
+func TestEveryCommandOfAPrincipalIsDescribed(t *testing.T) {
+	submittedByNodes := []string{
+		"AllocateProducerIDs", "FinishRestore", "FormCluster", "RegisterNode", "RemoveNode", "ReplaceReplica",
+		"ReportMembership", "UpdateBucket",
+	}
+	loggedByAdminAPI := []string{
+		"AlterMirror", "RecordRecovery", "RecreatePartition", "ReplaceNode", "SetMaintenance", "UnpinReplicas",
+	}
+	populated := metadata.Command{
+		CreateTopic:       &metadata.CreateTopic{Placement: [][]metadata.NodeID{{1}}},
+		AlterConfigs:      &metadata.AlterConfigs{Node: new(metadata.DefaultNode)},
+		CreateACLs:        &metadata.CreateACLs{ACLs: []metadata.ACL{{}}},
+		DeleteACLs:        &metadata.DeleteACLs{ACLs: []metadata.ACL{{}}},
+		AlterClientQuotas: &metadata.AlterClientQuotas{Entries: []metadata.QuotaChange{{}}},
+		AlterCredentials:  &metadata.AlterCredentials{Set: []metadata.Credential{{User: "bob"}}},
+	}
+
+	for field, value := range reflect.ValueOf(populated).Fields() {
+		if field.Type.Kind() != reflect.Pointer {
+			continue
+		}
+		if value.IsNil() {
+			value = reflect.New(field.Type.Elem())
+		}
+
+		var c metadata.Command
+		reflect.ValueOf(&c).Elem().FieldByIndex(field.Index).Set(value)
+		isDescribed := len(describeCommand(metadata.NewMachine().Image(), c)) > 0
+		isExempt := slices.Contains(submittedByNodes, field.Name) || slices.Contains(loggedByAdminAPI, field.Name)
+		if isDescribed == isExempt {
+			t.Errorf("%s: described=%v and exempt=%v, want exactly one", field.Name, isDescribed, isExempt)
 		}
 	}
 }
