@@ -21,7 +21,7 @@ tasks:
     summary: Install Ruff, mypy, ESLint and TypeScript in .task/lint (requires Python and Node.js)
     vars:
       PYTHON: mypy==2.5.0 ruff==0.17.9
-      NODE: eslint@10.17.0 @eslint/js@10.0.1 globals@17.16.0 typescript@7.1.2 @types/node@26.6.13
+      NODE: eslint@10.18.0 @eslint/js@10.0.1 globals@17.16.0 typescript@7.1.2 @types/node@26.6.13
     status: ['grep -qsxF "{{.PYTHON}} {{.NODE}}" .task/lint/installed']
     preconditions:
       - sh: python3 -c 'import ensurepip' && command -v npm
