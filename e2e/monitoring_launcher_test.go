@@ -3,6 +3,7 @@
 package e2e
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -155,9 +156,29 @@ func checkLauncherDashboards(t *testing.T, pipelineQuery string) {
 	if len(boards) != 9 {
 		t.Errorf("got links to %d dashboards, want 9: %v", len(boards), boards)
 	}
+	for board := range boards {
+		awaitBoardData(t, nodeURL+"/console/dashboards/"+board)
+	}
 
 	_ = l.cmd.Process.Signal(os.Interrupt)
 	l.waitStopped(0)
+}
+
+// awaitBoardData waits until a dashboard of the console draws a series, and no query of it fails.
+func awaitBoardData(t *testing.T, url string) {
+	t.Helper()
+	polltest.Eventually(t, url+" has data", paced(func(ctx context.Context) error {
+		page, err := fetchBody(ctx, url)
+		if err != nil {
+			return err
+		}
+
+		hasFailed := bytes.Contains(page, []byte("Query failed")) || bytes.Contains(page, []byte("are unavailable"))
+		if hasFailed || !bytes.Contains(page, []byte("data-values=")) {
+			return fmt.Errorf("got %s", page)
+		}
+		return nil
+	}))
 }
 
 // scrapedMetricQueries returns a query for each metric that a node serves. Prometheus and the

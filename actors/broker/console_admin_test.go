@@ -52,12 +52,18 @@ func TestConsoleAdminFormsRequireConfirmationAndACLs(t *testing.T) {
 		{"quotas/new", "user=<default>&producer_byte_rate=1000", ""},
 		{"quotas/edit?default=user", "original_producer_byte_rate=1000", "on"},
 	} {
+		if !strings.HasPrefix(c.path, "topics/") {
+			if got, _ := getAsUser(t, b, "alice", "secret", "/console/"+c.path); got != http.StatusForbidden {
+				t.Errorf("alice opened %s: got status %d, want %d", c.path, got, http.StatusForbidden)
+			}
+		}
 		expect("alice", c.path, c.form+"&confirm="+c.confirm, http.StatusForbidden)
 		if c.confirm != "" {
 			expect("admin", c.path, c.form, http.StatusBadRequest)
 		}
 		expect("admin", c.path, c.form+"&confirm="+c.confirm, http.StatusSeeOther)
 	}
+	expect("admin", "access/new-user", "name=User:dan&password=a&repeat=a", http.StatusBadRequest)
 	expect("admin", "access/new-user", "name=alice&password=a&repeat=a", http.StatusBadRequest)
 	expect("admin", "access/delete-acl?"+acl+"read", "confirm=on", http.StatusNotFound)
 	expect("admin", "access/delete-acl?"+acl+"any", "confirm=on", http.StatusBadRequest)

@@ -1,6 +1,7 @@
 package broker_test
 
 import (
+	"fmt"
 	"io"
 	"net/http"
 	"net/http/httptest"
@@ -109,6 +110,15 @@ func TestConsoleFormsWithACLsAndExternalRegistry(t *testing.T) {
 		checkContains(t, tombstone.text, ">null<")
 		encoded := openForm(t, b, "alice", topics+"invoices/new").submit(`value={"total":4}`, http.StatusOK)
 		checkContains(t, openForm(t, b, "alice", encoded.path+"/resend").submit(input, http.StatusOK).text, `"total": 4`)
+
+		for value, want := range map[string]string{
+			"\x00\x00\x00\x00\x63\x02": "not a version of subject invoices-value", prefix: "does not match schema",
+		} {
+			record := &kgo.Record{Topic: "invoices", Value: []byte(value)}
+			produceRecords(t, client, record)
+			form := openForm(t, b, "alice", fmt.Sprint(topics, "invoices/0/", record.Offset, "/resend"))
+			checkContains(t, form.submit(input, http.StatusBadRequest).text, want, `name="raw"`)
+		}
 	})
 
 	t.Run("settings", func(t *testing.T) {

@@ -55,6 +55,8 @@ func TestConsoleTracesSampledRecordsInsideBatch(t *testing.T) {
 	}
 	checkContains(t, awaitRequests(t, 1, func() string { return getPage(t, b, "/console/traces") }),
 		`href="./`+strings.TrimPrefix(tracePath(1), "/console/"))
+	checkContains(t, getPage(t, b, "/console/traces?topic=T"), `href="./`+strings.TrimPrefix(tracePath(1), "/console/"))
+	checkContains(t, getPage(t, b, "/console/traces?topic=other"), "No retained trace has a topic that matches")
 	checkContains(t, getPage(t, b, "/console/topics/t/0/4"),
 		`href="../../../`+strings.TrimPrefix(tracePath(2), "/console/"))
 	for trace := 1; trace <= 2; trace++ {

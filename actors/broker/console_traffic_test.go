@@ -142,3 +142,37 @@ func TestTrafficHidesTopicsAndPrincipals(t *testing.T) {
 	_, page := getAsUser(t, b, "admin", "secret", "/console/clients")
 	checkContains(t, page, "payroll-app", "<span>SCRAM-SHA-512</span>")
 }
+
+// The order by size spans all pages, although a page loads the details of only its own topics.
+func TestConsoleSortsTopicsAcrossPages(t *testing.T) {
+	b, client := startConsoleBroker(t, kgo.ProducerBatchCompression(kgo.NoCompression()))
+	var names []string
+	for i := range 60 {
+		names = append(names, fmt.Sprintf("t%02d", i))
+	}
+	created, err := kadm.NewClient(client).CreateTopics(t.Context(), 1, 1, nil, names...)
+	if err != nil || created.Error() != nil {
+		t.Fatal(err, created.Error())
+	}
+	produceRecords(t, client, &kgo.Record{Topic: "t59", Value: make([]byte, 100<<10)})
+
+	link := regexp.MustCompile(`topics/(t\d\d)"`)
+	listed := func(order string) (all []string) {
+		for _, page := range []string{"1", "2"} {
+			for _, m := range link.FindAllStringSubmatch(getPage(t, b, "/console/topics?sort="+order+"&page="+page), -1) {
+				all = append(all, m[1])
+			}
+		}
+		return all
+	}
+
+	if got := listed("name"); !slices.Equal(got, names) {
+		t.Errorf("got %v, want each topic once", got)
+	}
+	polltest.Eventually(t, "the largest topic is first", func(context.Context) error {
+		if got := listed("size"); !slices.Equal(got, append([]string{"t59"}, names[:59]...)) {
+			return fmt.Errorf("got %v", got)
+		}
+		return nil
+	})
+}

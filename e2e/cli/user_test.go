@@ -4,6 +4,7 @@ package cli
 // counts.
 func testUsers(s shell) {
 	s.checkCommands(
+		expect{line: "user create User:frank", in: "secret\n", err: `write "frank"`, code: 2},
 		expect{line: "user create frank", in: "secret\n", out: "frank password set"},
 		expect{line: "user list", out: "USER MECHANISMS ITERATIONS frank SCRAM-SHA-512 8192"},
 		expect{line: "user create frank --iterations 16384 --yes", in: "secret\n", out: "frank password set"},

@@ -33,6 +33,10 @@ func (r fakeRegistry) Latest(_ context.Context, subject string) (*Schema, error)
 	return nil, ErrNoSchema
 }
 
+func (fakeRegistry) HasVersion(_ context.Context, subject string, id Identifier) (bool, error) {
+	return subject == "t-value" && string(id) == prefix, nil
+}
+
 func (fakeRegistry) ToJSON(data []byte) ([]byte, error) {
 	if bytes.ContainsRune(data, '"') {
 		return nil, errors.New("quoted")
@@ -100,5 +104,27 @@ func TestEncode(t *testing.T) {
 	}
 	if got, err := (Field{Topic: "down", Part: Value}).Encode(t.Context(), fakeRegistry{}); got != nil || err != nil {
 		t.Errorf("tombstone: got %q and error %v", got, err)
+	}
+}
+
+func TestCheckSubjectRejectsOtherSchemas(t *testing.T) {
+	const other = "\x00\x00\x00\x00\x08"
+	for name, c := range map[string]struct {
+		field   Field
+		isValid bool
+	}{
+		"version":              {Field{Topic: "t", Data: []byte(prefix + "a")}, true},
+		"version in header":    {Field{Topic: "t", Data: []byte("a"), Header: []byte(prefix)}, true},
+		"tombstone":            {Field{Topic: "t", Header: []byte(other)}, true},
+		"no subject":           {Field{Topic: "plain", Data: []byte(other + "a")}, true},
+		"other schema":         {Field{Topic: "t", Data: []byte(other + "a")}, false},
+		"other in header":      {Field{Topic: "t", Data: []byte("a"), Header: []byte(other)}, false},
+		"undecodable":          {Field{Topic: "t", Data: []byte(prefix + `"a"`)}, false},
+		"registry unavailable": {Field{Topic: "down", Data: []byte(prefix + "a")}, false},
+	} {
+		c.field.Part = Value
+		if err := c.field.CheckSubject(t.Context(), fakeRegistry{}); (err == nil) != c.isValid {
+			t.Errorf("%s: got %v, want valid: %v", name, err, c.isValid)
+		}
 	}
 }

@@ -120,6 +120,37 @@ func (f Field) Encode(ctx context.Context, r Registry) ([]byte, error) {
 	return f.EncodeWith(ctx, s, f.Subject())
 }
 
+// CheckSubject returns an error if the field's subject exists, and the field identifies a schema that
+// is not a version of it or does not match the data. r may be nil.
+func (f Field) CheckSubject(ctx context.Context, r Registry) error {
+	id, _ := CutIdentifier(f.Data)
+	if f.Header != nil {
+		id, _ = CutIdentifier(f.Header)
+	}
+	if r == nil || f.Data == nil || id == nil {
+		return nil
+	}
+
+	_, err := r.Latest(ctx, f.Subject())
+	if errors.Is(err, ErrNoSchema) {
+		return nil
+	}
+
+	isVersion := false
+	if err == nil {
+		isVersion, err = r.HasVersion(ctx, f.Subject(), id)
+	}
+	if err != nil {
+		return fmt.Errorf("cannot check the schema of the %s: %w", f.Part, err)
+	}
+	if !isVersion {
+		return fmt.Errorf("the %s has schema %s, which is not a version of subject %s", f.Part, id, f.Subject())
+	}
+
+	_, err = f.Decode(ctx, r)
+	return err
+}
+
 // EncodeWith encodes JSON data with s and prepends the schema ID. It preserves null. name
 // identifies s in errors.
 func (f Field) EncodeWith(ctx context.Context, s *Schema, name string) ([]byte, error) {

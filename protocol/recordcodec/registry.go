@@ -20,6 +20,9 @@ type Registry interface {
 	Finder
 	// Latest returns the latest version of a subject that is not deleted, or ErrNoSchema.
 	Latest(ctx context.Context, subject string) (*Schema, error)
+	// HasVersion reports whether the identified schema is a version of a subject, even a soft-deleted
+	// version.
+	HasVersion(ctx context.Context, subject string, id Identifier) (bool, error)
 }
 
 // Converter converts between JSON and the data that follows an Identifier. It must be safe for

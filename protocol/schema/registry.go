@@ -67,6 +67,13 @@ type schemaKey struct {
 	guid, subject string
 }
 
+func keyOf(id recordcodec.Identifier, subject string) schemaKey {
+	if id.IsGUID() {
+		return schemaKey{guid: id.GUID().String()}
+	}
+	return schemaKey{id: int(id.Number()), subject: subject}
+}
+
 func (k schemaKey) String() string { return cmp.Or(k.guid, strconv.Itoa(k.id)) }
 
 // HasSubject reports whether a subject has a version, which may be soft-deleted.
@@ -81,14 +88,7 @@ func (r *Registry) HasSubject(ctx context.Context, subject string) (bool, error)
 // Find implements recordcodec.Registry. An unknown identifier is an ordinary error. subject may be
 // empty.
 func (r *Registry) Find(ctx context.Context, id recordcodec.Identifier, subject string) (*recordcodec.Schema, error) {
-	var key schemaKey
-	if id.IsGUID() {
-		key.guid = id.GUID().String()
-	} else {
-		key.id = int(id.Number())
-		key.subject = subject
-	}
-
+	key := keyOf(id, subject)
 	s, err := r.schemaByKey(ctx, key)
 	if err != nil {
 		return nil, fmt.Errorf("schema %s: %w", key, err)
@@ -256,4 +256,16 @@ func (r *Registry) Latest(ctx context.Context, subject string) (*recordcodec.Sch
 		return nil, err
 	}
 	return r.recordSchema(compiled, id), nil
+}
+
+// HasVersion implements recordcodec.Registry. It does not cache the result.
+func (r *Registry) HasVersion(ctx context.Context, subject string, id recordcodec.Identifier) (bool, error) {
+	s, err := r.requestSchema(ctx, keyOf(id, subject))
+	if err == nil {
+		_, err = r.client.LookupSchema(sr.WithParams(ctx, sr.ShowDeleted), subject, s.Schema)
+	}
+	if isNotFound(err) {
+		return false, nil
+	}
+	return err == nil, userFacingError(err)
 }

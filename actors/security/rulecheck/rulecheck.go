@@ -150,6 +150,15 @@ func Quota(change kadm.AlterClientQuotaEntry) error {
 	return errors.Join(errs...)
 }
 
+// NewUser returns an error if name is written as a principal. The ACLs and quotas of the intended
+// user would not match it.
+func NewUser(name string) error {
+	if principalType, user, hasType := cutType(name); hasType && principalType == "User" {
+		return fmt.Errorf("user name %q has a principal type: write %q", name, user)
+	}
+	return nil
+}
+
 func checkQuotaName(entityType, name string) error {
 	subject := "quota for " + entityType
 	principalType, user, hasType := cutType(name)

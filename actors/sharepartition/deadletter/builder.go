@@ -44,6 +44,9 @@ const (
 	causeDeliveryLimit = "Offset delivery count exceeded the threshold."
 )
 
+// tooLargeNotice follows the cause if the original record is too large to copy.
+const tooLargeNotice = " The record is too large to copy."
+
 // batchBuilder accumulates dead-letter records up to a size limit.
 type batchBuilder struct {
 	group, topic string
@@ -60,10 +63,10 @@ type batchBuilder struct {
 
 // add appends the dead-letter record for offset. It returns false if the batch is full or the
 // record exceeds maxHops. The first record always fits.
-func (b *batchBuilder) add(l sharedelivery.DeadLetter, offset int64, original batch.Record) bool {
+func (b *batchBuilder) add(l sharedelivery.DeadLetter, offset int64, original sourceRecord) bool {
 	headers := b.headers(l, offset)
 	if b.countHops {
-		hops := hopCount(original) + 1
+		hops := hopCount(original.Record) + 1
 		if hops > maxHops {
 			return false
 		}
@@ -71,7 +74,7 @@ func (b *batchBuilder) add(l sharedelivery.DeadLetter, offset int64, original ba
 	}
 
 	if !b.copyRecords {
-		original = batch.Record{}
+		original = sourceRecord{}
 	}
 	r := batch.Record{
 		Timestamp: b.now,
@@ -79,18 +82,33 @@ func (b *batchBuilder) add(l sharedelivery.DeadLetter, offset int64, original ba
 		Value:     original.Value,
 		Headers:   slices.Concat(headers, withoutReservedHeaders(original.Headers)),
 	}
-	size := maxEncodedSize(r)
-	if batch.HeaderBytes+size > b.maxBytes { // too large to copy; write only the context headers
-		r = batch.Record{Timestamp: b.now, Headers: headers}
-		size = maxEncodedSize(r)
+	if b.copyRecords && (original.isTooLarge || !b.fitsAlone(r)) {
+		r = b.withoutCopy(headers)
 	}
 
+	size := maxEncodedSize(r)
 	if len(b.records) > 0 && batch.HeaderBytes+b.bytes+size > b.targetBytes {
 		return false
 	}
 	b.records = append(b.records, r)
 	b.bytes += size
 	return true
+}
+
+func (b *batchBuilder) fitsAlone(r batch.Record) bool {
+	return batch.HeaderBytes+maxEncodedSize(r) <= b.maxBytes
+}
+
+// withoutCopy returns the dead letter of a record that is too large to copy. It states that, unless
+// the notice itself would exceed the topic's limit.
+func (b *batchBuilder) withoutCopy(headers []batch.Header) batch.Record {
+	r := batch.Record{Timestamp: b.now, Headers: slices.Clone(headers)}
+	message := &r.Headers[slices.IndexFunc(headers, func(h batch.Header) bool { return h.Key == HeaderMessage })]
+	message.Value = slices.Concat(message.Value, []byte(tooLargeNotice))
+	if !b.fitsAlone(r) {
+		r.Headers = headers
+	}
+	return r
 }
 
 func (b *batchBuilder) headers(l sharedelivery.DeadLetter, offset int64) []batch.Header {
@@ -146,7 +164,7 @@ func maxEncodedSize(r batch.Record) int {
 // nothing if the first record exceeds maxHops.
 func (b *batchBuilder) fill(r Request) (upto int64, err error) {
 	upto = r.Ranges[len(r.Ranges)-1].Last + 1
-	var original map[int64]batch.Record
+	var original map[int64]sourceRecord
 	if b.copyRecords || b.countHops {
 		if original, upto, err = readOriginals(r, b.targetBytes, b.maxBytes); err != nil {
 			return 0, err

@@ -12,11 +12,17 @@ import (
 // ReadFunc returns the first batch that ends at or after offset, or nil.
 type ReadFunc func(offset int64) (batch.Batch, error)
 
+// sourceRecord is the original of a dead letter. The zero value stands for a missing record.
+type sourceRecord struct {
+	batch.Record      // empty if isTooLarge is set
+	isTooLarge   bool // exceeds the dead-letter topic's limit
+}
+
 // readOriginals reads the request's source records, up to targetBytes or one record, and returns
-// the exclusive end offset covered. It omits records that are deleted, undecodable or larger than
-// maxBytes, because no retry could copy them.
-func readOriginals(request Request, targetBytes, maxBytes int) (found map[int64]batch.Record, upto int64, err error) {
-	found = make(map[int64]batch.Record)
+// the exclusive end offset covered. It omits deleted and undecodable records, and the content of
+// records above maxBytes, because no retry could copy them.
+func readOriginals(request Request, targetBytes, maxBytes int) (found map[int64]sourceRecord, upto int64, err error) {
+	found = make(map[int64]sourceRecord)
 	ranges := request.Ranges
 	end := ranges[len(ranges)-1].Last + 1
 
@@ -36,13 +42,15 @@ func readOriginals(request Request, targetBytes, maxBytes int) (found map[int64]
 		_ = b.EachWithMaxHeaders(maxBytes/maxHeaderOverhead+1, func(r batch.Record) bool {
 			size := maxEncodedSize(r)
 			wanted := r.Offset >= next && nextOffsetInRanges(ranges, r.Offset) == r.Offset
-			if wanted && size <= maxBytes {
+			if wanted && size > maxBytes {
+				found[r.Offset] = sourceRecord{isTooLarge: true}
+			} else if wanted {
 				remaining -= size
 				if remaining < 0 && len(found) > 0 {
 					fullAt = r.Offset
 					return false
 				}
-				found[r.Offset] = cloneRecord(r)
+				found[r.Offset] = sourceRecord{Record: cloneRecord(r)}
 			}
 			return r.Offset < end
 		})

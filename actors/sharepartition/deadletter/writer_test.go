@@ -176,6 +176,11 @@ func TestWriterBuildsRecords(t *testing.T) {
 	}) {
 		t.Errorf("unexpected headers %q", first[0].Headers)
 	}
+	last := first[len(first)-1].Headers
+	if got := string(last[len(last)-1].Value); got != causeRejected+tooLargeNotice {
+		t.Errorf("got the message %q for a record that is too large to copy", got)
+	}
+
 	d.appended = nil
 	d.configure(group, target, false)
 	upto := d.write(rejectedRange(0, 99)).Upto
@@ -382,8 +387,8 @@ func TestHeadersAreBounded(t *testing.T) {
 	if took := after.TotalAlloc - before.TotalAlloc; took > headers {
 		t.Errorf("allocated %d bytes, want at most 1 MiB", took)
 	}
-	if string(found[1].Value) != "x" || len(found) != 1 || upto != 2 {
-		t.Errorf("got %d records and end offset %d, want 1 and 2", len(found), upto)
+	if string(found[1].Value) != "x" || !found[0].isTooLarge || len(found[0].Headers) > 0 || upto != 2 {
+		t.Errorf("got %+v and end offset %d, want a copy of only the second record, and 2", found, upto)
 	}
 }
 
@@ -396,7 +401,7 @@ func TestCheckTopicRequiresSpaceForOneLetter(t *testing.T) {
 		return validateDestination(group, target, topic, false, d.w.options.Setting)
 	}
 	size := func(b batchBuilder, l sharedelivery.DeadLetter) int {
-		b.add(l, l.First, batch.Record{})
+		b.add(l, l.First, sourceRecord{})
 		return len(batch.Build(b.records))
 	}
 

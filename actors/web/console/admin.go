@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"strings"
 
+	"github.com/troupe-mq/troupe/actors/security/authz"
 	"github.com/troupe-mq/troupe/actors/web/internal/httplimit"
 )
 
@@ -54,11 +55,20 @@ var adminActions = []adminAction{
 	{"quotas/edit", "quotas", editQuotaForm, editQuota},
 }
 
+// sectionPermissions holds the operation on the cluster that the forms of a section require.
+var sectionPermissions = map[string]authz.Operation{"access": authz.Alter, "quotas": authz.AlterConfigs}
+
 func (c *Console) registerAdminAction(a adminAction) {
 	page := func(ctx context.Context, r *http.Request) (*pageData, error) {
 		client, err := c.clientForRequest(r)
 		if err != nil {
 			return nil, err
+		}
+
+		if operation, ok := sectionPermissions[a.section]; ok {
+			if err := client.permissions.Cluster().require(operation); err != nil {
+				return nil, err
+			}
 		}
 
 		form, err := a.form(ctx, client, r)

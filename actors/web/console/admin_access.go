@@ -166,6 +166,9 @@ func describeCredentials(ctx context.Context, client *userClient, name string) (
 
 func createUser(ctx context.Context, client *userClient, r *http.Request) (string, error) {
 	name := formText(r, "name")
+	if err := rulecheck.NewUser(name); err != nil {
+		return "", badInput(err.Error())
+	}
 
 	// Kafka has only an upsert, which would silently replace the password of an existing user.
 	if _, err := describeCredentials(ctx, client, name); !errors.Is(err, kerr.ResourceNotFound) {

@@ -1,6 +1,7 @@
 package console
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -91,7 +92,8 @@ func (c *Console) describeSchemas(ctx context.Context, r *http.Request, topic st
 	return all, nil
 }
 
-// encodeRecord replaces the key and value of record if the topic has schemas for them.
+// encodeRecord replaces the key and value of record if the topic has schemas for them. Data
+// that is already encoded must have one of these schemas.
 func (c *Console) encodeRecord(ctx context.Context, r *http.Request, record *kgo.Record) error {
 	registry, err := c.recordSchemas(r)
 	if err != nil || registry == nil {
@@ -108,7 +110,10 @@ func (c *Console) encodeRecord(ctx context.Context, r *http.Request, record *kgo
 	key.Oversized = len(key.Data) > maxConvertedBytes
 	value.Oversized = len(value.Data) > maxConvertedBytes
 
-	record.Key, err = key.Encode(ctx, registry)
+	err = cmp.Or(key.CheckSubject(ctx, registry), value.CheckSubject(ctx, registry))
+	if err == nil {
+		record.Key, err = key.Encode(ctx, registry)
+	}
 	if err == nil {
 		record.Value, err = value.Encode(ctx, registry)
 	}

@@ -167,7 +167,12 @@ func (c *Console) renderError(w http.ResponseWriter, r *http.Request, err error)
 	if status == http.StatusUnauthorized {
 		w.Header().Set("WWW-Authenticate", basicChallenge)
 	}
-	c.renderPage(w, r, status, "error", &pageData{Title: http.StatusText(status), Body: formatError(err)})
+
+	title := http.StatusText(status)
+	if status == http.StatusBadGateway {
+		title = "Request failed"
+	}
+	c.renderPage(w, r, status, "error", &pageData{Title: title, Body: formatError(err)})
 }
 
 func (c *Console) renderPage(w http.ResponseWriter, r *http.Request, status int, name string, page *pageData) {
@@ -215,6 +220,14 @@ func (c *Console) renderPage(w http.ResponseWriter, r *http.Request, status int,
 	}
 }
 
+const outageRemedy = "; unless a reload helps, the Cluster page or `troupe cluster status` names the cause"
+
+// outageDescriptions replaces Kafka's descriptions that name no cause, or only an election.
+var outageDescriptions = map[*kerr.Error]string{
+	kerr.CoordinatorNotAvailable: "the coordinator is unavailable, as when too many nodes are down" + outageRemedy,
+	kerr.LeaderNotAvailable:      "a partition has no leader, as when too many nodes are down" + outageRemedy,
+}
+
 // formatError returns the text to display for err.
 func formatError(err error) string {
 	switch {
@@ -235,7 +248,7 @@ func formatError(err error) string {
 	var kafkaErr *kerr.Error
 	switch {
 	case errors.As(err, &kafkaErr):
-		return kafkaErr.Message + ": " + kafkaErr.Description
+		return kafkaErr.Message + ": " + cmp.Or(outageDescriptions[kafkaErr], kafkaErr.Description)
 	case errors.Is(err, errNodeDown):
 		return "a required node is down"
 	case errors.Is(err, context.DeadlineExceeded):

@@ -1,6 +1,7 @@
 package console
 
 import (
+	"fmt"
 	"html/template"
 	"maps"
 	"reflect"
@@ -8,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/troupe-mq/troupe/actors/client/adminclient"
 	"github.com/troupe-mq/troupe/actors/web/internal/templatetest"
@@ -109,6 +112,15 @@ func TestUndescribedGroupHasUnknownMembers(t *testing.T) {
 			if got := strings.Contains(page.String(), c.noMembers); got != (describeErr == nil) {
 				t.Errorf("%s with error %v: page contains %q = %t", c.template, describeErr, c.noMembers, got)
 			}
+		}
+	}
+}
+
+func TestOutageErrorsNameRemedy(t *testing.T) {
+	for _, err := range []*kerr.Error{kerr.CoordinatorNotAvailable, kerr.LeaderNotAvailable} {
+		got := formatError(fmt.Errorf("describe: %w", err))
+		if !strings.HasPrefix(got, err.Message+": ") || !strings.Contains(got, "Cluster page") {
+			t.Errorf("got %q, want the code and a reference to the Cluster page", got)
 		}
 	}
 }

@@ -82,7 +82,7 @@ func (c *Console) tracesPage(ctx context.Context, r *http.Request) (*pageData, e
 
 	p := &tracesView{Topic: formText(r, "topic"), Slowest: r.FormValue("order") == "slowest"}
 	report := c.options.Node.Traces(ctx, tracebuffer.Query{Slowest: p.Slowest}, func(topic string) bool {
-		return strings.Contains(topic, p.Topic) && allows(topic)
+		return strings.Contains(strings.ToLower(topic), strings.ToLower(p.Topic)) && allows(topic)
 	})
 	p.Writes = newRequestRows(report.Requests)
 	return &pageData{Title: "Traces", Body: p, Warnings: traceWarnings(report), RefreshSeconds: 10}, nil

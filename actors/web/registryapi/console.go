@@ -173,13 +173,7 @@ func (c *consoleView) Find(
 			r.state = cmp.Or(r.state, r.service.Cached())
 		}
 
-		var versions iter.Seq[*registry.Version]
-		if id.IsGUID() {
-			versions = r.state.ByGUID(id.GUID())
-		} else {
-			versions = r.state.ByID(id.Number(), subject)
-		}
-
+		versions := r.versionsOf(id, subject)
 		if registry.First(versions) == nil && registry.First(r.state.NewestFirst(subject, registry.All)) == nil {
 			return recordcodec.ErrNoSchema
 		}
@@ -206,6 +200,28 @@ func (c *consoleView) Latest(ctx context.Context, subject string) (s *recordcode
 		return err
 	})
 	return s, err
+}
+
+// HasVersion implements recordcodec.Registry.
+func (c *consoleView) HasVersion(ctx context.Context, subject string, id recordcodec.Identifier) (has bool, err error) {
+	err = c.serve(ctx, subject, func(r *request) error {
+		if _, err := r.version(registry.All); err != nil { // authorizes the request
+			return err
+		}
+		for v := range r.versionsOf(id, subject) {
+			has = has || v.Subject == subject
+		}
+		return nil
+	})
+	return has, err
+}
+
+// versionsOf yields the versions that have the identified schema. subject selects the context.
+func (r *request) versionsOf(id recordcodec.Identifier, subject string) iter.Seq[*registry.Version] {
+	if id.IsGUID() {
+		return r.state.ByGUID(id.GUID())
+	}
+	return r.state.ByID(id.Number(), subject)
 }
 
 func (r *request) recordSchema(v *registry.Version) (*recordcodec.Schema, error) {

@@ -60,7 +60,7 @@ first record, so that produce can reject IDs of another registry and a topic wit
 
 On a terminal, control characters are escaped and long records are truncated. Neither applies to piped output.`,
 		Example: `  troupe consume greetings --exit
-  troupe consume orders --offset -10 --exit                     # the last ten records of each partition
+  troupe consume orders --offset -10 --exit                     # the last ten offsets of each partition
   troupe consume orders --offset @1h --grep '"total": ?[0-9]{4}'
   troupe consume orders --field customer.id=7
   troupe consume orders --key customer-7 --since 7d --until 1d

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/troupe-mq/troupe/actors/security/rulecheck"
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
 )
 
@@ -34,6 +35,9 @@ func (p passwordChange) run(ctx context.Context, s *cli.Session, a cli.Approval)
 	old := users[p.upsert.User].CredInfos
 	isNew := len(old) == 0
 	if isNew {
+		if err := rulecheck.NewUser(p.upsert.User); err != nil {
+			return cli.Usagef("%v", err)
+		}
 		a.AutoApprove()
 	}
 	if a.PlanOnly() {
