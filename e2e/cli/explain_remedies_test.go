@@ -164,9 +164,8 @@ func followPoisoned(o operator) {
 	o.checkText(findings, "stop and restart member", true)
 	member.Close()
 
-	o.commit(2) // A consumer that assigns its own partitions commits as it exits.
 	o.checkNextOffset(3)
-	o.checkCommands(expect{line: "group reset poisoned --to 2 --yes"})
+	o.commit(2) // Another tool resets the group.
 	o.checkNextOffset(2)
 }
 

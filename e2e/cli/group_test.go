@@ -45,7 +45,7 @@ func testGroups(s shell) {
 		},
 		expect{line: "group reset billing --shift -2 --yes", out: "bills 0 3 1"},
 		expect{line: "group seek billing --to-file - --dry-run", in: "bills 0\t2\n\n", out: "bills 0 1 2"},
-		expect{line: "group reset billing --offsets - --dry-run", in: "bills,0,99\n", out: "bills 0 1 4"},
+		expect{line: "group reset billing --offsets - --dry-run", in: "bills,0,4\n", out: "bills 0 1 4"},
 		expect{
 			line: "group seek billing --to-file - --yes",
 			in:   "bills 0 2\nbills 1\n",

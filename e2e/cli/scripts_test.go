@@ -263,7 +263,7 @@ func testOffsetExportAndImport(s shell) {
 			err:  "line 1 must be group,topic,partition,offset",
 			code: 2,
 		},
-		expect{line: "group reset readers --offsets " + file + " --dry-run", out: "book-1 1 0 0"},
+		expect{line: "group reset readers --offsets " + file + " --dry-run", err: "book-1-2 to 1000", code: 1},
 		expect{line: "group reset readers --offsets nowhere.csv", err: "open nowhere.csv: " + noSuchFile, code: 2},
 	)
 }

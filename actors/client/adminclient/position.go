@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"math"
 	"slices"
@@ -163,6 +164,21 @@ type Target struct {
 	Requested  int64
 	Offset     int64 // Requested, clamped to the log bounds
 	Err        error
+
+	isAbsolute bool // the user specified Requested itself
+}
+
+// ErrBeyondLogEnd rejects an absolute offset after the log end. Clamping it would let a typo, or a
+// Unix time, delete or skip all records.
+var ErrBeyondLogEnd = errors.New("offset exceeds the log end offset")
+
+// CheckLogEnd returns an error that wraps ErrBeyondLogEnd if t is an absolute offset after the log
+// end.
+func (t Target) CheckLogEnd() error {
+	if t.isAbsolute && t.Requested > t.End {
+		return fmt.Errorf("%w %d", ErrBeyondLogEnd, t.End)
+	}
+	return nil
 }
 
 // MoveTo sets the requested offset and clamps it.
@@ -213,6 +229,7 @@ func (cl Client) Resolve(ctx context.Context, p Position, b Bounds) (all []Targe
 				t.MoveTo(shiftOffset(t.End, p.N))
 			case AtOffset:
 				t.MoveTo(p.N)
+				t.isAbsolute = true
 			case AtTime:
 				o := lookupListed(byTime, topic, partition)
 				if o.Offset < 0 { // all records are older

@@ -86,6 +86,17 @@ func (p ResetPlan) Err() error {
 	return nil
 }
 
+// CheckLogEnds rejects a plan that has an absolute offset after a log end. Kafka's scripts omit
+// this check, because Kafka clamps such an offset.
+func (p ResetPlan) CheckLogEnds() error {
+	for _, c := range p {
+		if err := c.CheckLogEnd(); err != nil {
+			return fmt.Errorf("cannot reset %s-%d to %d: %w", c.Topic, c.Partition, c.Requested, err)
+		}
+	}
+	return nil
+}
+
 // ErrGroupActive rejects a reset of a group whose members would overwrite the new offsets.
 var ErrGroupActive = errors.New("cannot reset offsets while the group has active members; stop them first")
 
@@ -156,6 +167,7 @@ func (cl Client) explicitTargets(ctx context.Context, r ResetRequest) (all []Tar
 			t.Err = fmt.Errorf("partition %s-%d not found", o.Topic, o.Partition)
 		}
 		t.MoveTo(o.At)
+		t.isAbsolute = true
 		all = append(all, t)
 	}
 	return all, err

@@ -4,17 +4,12 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/troupe-mq/troupe/protocol/timetext"
 )
-
-// ErrBeyondLogEnd rejects a trim to an offset after the log end. Clamping the offset would let a
-// typo delete all records.
-var ErrBeyondLogEnd = errors.New("offset exceeds the log end offset")
 
 var errTrimUnconfirmed = errors.New("the broker returned no result for the partition")
 
@@ -38,9 +33,7 @@ func (cl Client) PlanTrim(ctx context.Context, p Position, b Bounds) ([]Target, 
 		if t.Err != nil {
 			return nil, t.Err
 		}
-		if p.From == AtOffset && t.Requested > t.End {
-			plan[i].Err = fmt.Errorf("%w %d", ErrBeyondLogEnd, t.End)
-		}
+		plan[i].Err = t.CheckLogEnd()
 	}
 	return plan, nil
 }

@@ -314,6 +314,7 @@ type groupView struct {
 
 	BeyondEnd         bool // a committed offset on this page is beyond the log end
 	OffersDeadLetters bool
+	ResetPartitions   int // by the preceding form
 }
 
 func (c *Console) groupPage(ctx context.Context, r *http.Request) (*pageData, error) {
@@ -324,6 +325,7 @@ func (c *Console) groupPage(ctx context.Context, r *http.Request) (*pageData, er
 
 	g := newGroup(kadm.ListedGroup{Group: r.FormValue("name")})
 	view := &groupView{group: g}
+	view.ResetPartitions, _ = strconv.Atoi(r.FormValue("reset"))
 	page := &pageData{Title: g.Name, Section: "groups", Body: view, RefreshSeconds: 5}
 
 	err = c.loadOffsetLag(ctx, client, g)

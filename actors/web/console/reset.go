@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
-	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -26,8 +25,6 @@ type resetView struct {
 	Topic        string // empty for all of the group's topics
 	Rows         adminclient.ResetPlan
 	StartChoices []choice
-	// Unknown is the number of partitions skipped because their target offset is unavailable.
-	Unknown int
 }
 
 func resetInput(r *http.Request) planInput { return readPlanInput(r, "to", "at", "topic") }
@@ -66,7 +63,7 @@ func (c *Console) resetPage(ctx context.Context, r *http.Request) (*pageData, er
 	return page, nil
 }
 
-// buildPreview plans the reset of the partitions that the group has committed or is assigned.
+// buildPreview plans the reset of all partitions of the selected topic, or of the group's topics.
 func (v *resetView) buildPreview(ctx context.Context, client *userClient) error {
 	to, err := parsePosition(v.To, v.At)
 	if err != nil {
@@ -75,14 +72,10 @@ func (v *resetView) buildPreview(ctx context.Context, client *userClient) error 
 
 	v.Time = formatPositionTime(to)
 
-	selected := slices.DeleteFunc(slices.Clone(v.Partitions), func(g adminclient.PartitionLag) bool {
-		return v.Topic != "" && v.Topic != g.Topic
-	})
-	if n := len(selected); n > maxPlanPartitions {
-		return badInput(fmt.Sprintf("too many partitions (%d); reset one topic at a time or use troupe group reset", n))
+	topics := topicsOf(v.Partitions)
+	if v.Topic != "" {
+		topics = []string{v.Topic}
 	}
-
-	topics := topicsOf(selected)
 	for _, topic := range topics { // The commit would succeed only in part.
 		if err := client.permissions.Topic(topic).require(authz.Read); err != nil {
 			return err
@@ -95,18 +88,18 @@ func (v *resetView) buildPreview(ctx context.Context, client *userClient) error 
 	}
 
 	plan, err := client.PlanReset(ctx, &v.Group, adminclient.ResetRequest{Topics: topics, To: to})
-	if err := ignorePartialFailure(err, len(plan)); err != nil {
+	if err := cmp.Or(err, plan.Err()); err != nil {
 		return err
 	}
-
-	wanted := kadm.TopicsSet{}
-	for _, g := range selected {
-		wanted.Add(g.Topic, g.Partition)
+	if n := len(plan); n > maxPlanPartitions {
+		return badInput(fmt.Sprintf("too many partitions (%d); reset one topic at a time or use troupe group reset", n))
 	}
-	v.Rows = slices.DeleteFunc(plan, func(c adminclient.OffsetChange) bool {
-		return c.Err != nil || !wanted.Lookup(c.Topic, c.Partition)
-	})
-	v.Unknown = len(selected) - len(v.Rows)
+	if err := plan.CheckLogEnds(); err != nil {
+		return badInput(err.Error() + "; for a time, select timestamp and enter a value such as 1h or " +
+			"2026-01-31 12:00; to skip all records, select latest")
+	}
+
+	v.Rows = plan
 	return nil
 }
 
@@ -150,5 +143,6 @@ func (c *Console) applyOffsetReset(ctx context.Context, r *http.Request) (string
 	case errors.Is(err, adminclient.ErrGroupActive):
 		return "", conflict(err.Error())
 	}
-	return Path + "group?name=" + url.QueryEscape(g.Name), cmp.Or(err, plan.Err())
+	location := fmt.Sprintf("%sgroup?name=%s&reset=%d", Path, url.QueryEscape(r.FormValue("name")), len(plan))
+	return location, cmp.Or(err, plan.Err())
 }

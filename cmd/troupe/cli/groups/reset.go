@@ -50,7 +50,8 @@ func resetCommand(t *cli.Tool) *cobra.Command {
 		Long: `Reset a group's committed offsets. Without --yes, only print the plan. The group must have no active members, because they
 would overwrite the new offsets; the plan lists any members. To pass a record that crashes them, use troupe group skip.
 
---to accepts ` + records.PositionHelp + `.`,
+--to accepts ` + records.PositionHelp + `.
+An absolute offset beyond a partition's end is an error.`,
 		Args: cobra.ExactArgs(1), ValidArgsFunction: CompleteGroups(t),
 		Example: `  troupe group reset billing --to @1h             # preview the changes
   troupe group reset billing --to @1h --yes
@@ -116,6 +117,10 @@ func (r *resetOptions) run(ctx context.Context, s *cli.Session, name string) err
 	})
 	if len(plan) == 0 {
 		return r.emptyPlanError(name)
+	}
+	if err := plan.CheckLogEnds(); err != nil {
+		return cli.Failf("%w; for a time, use --to @TIME, such as @1h or @2026-01-31T12:00:00Z; to skip all "+
+			"records, use --to end", err)
 	}
 
 	rows, err := FinishReset(ctx, s, g, plan, !r.PlanOnly())
