@@ -66,7 +66,10 @@ func exitCode(c *cobra.Command, err error) int {
 }
 
 // run executes a command line and returns the selected command.
-func run(c *cobra.Command, args []string) (*cobra.Command, error) {
+func run(c *cobra.Command, args []string) (*cobra.Command, error) { return runResolved(c, args, false) }
+
+// runResolved is like run. isAlias is set if args result from a command alias.
+func runResolved(c *cobra.Command, args []string, isAlias bool) (*cobra.Command, error) {
 	parent, rest, notFound := c.Find(args) // ExecuteC reports lookup errors.
 	if notFound != nil && strings.HasPrefix(args[0], "-") {
 		// In a command line for kcat, Cobra would mistake a flag's value for the command.
@@ -77,13 +80,14 @@ func run(c *cobra.Command, args []string) (*cobra.Command, error) {
 
 	if words := unknownSubcommand(parent, rest); len(words) > 0 {
 		if resolved := resolveCommandAlias(parent, rest, words); resolved != nil {
-			return run(c, resolved)
+			return runResolved(c, resolved, true)
 		}
 		if err := unknownSubcommandError(parent, words); err != nil {
 			return parent, err
 		}
 	}
 
+	addRpkCheck(parent, isAlias)
 	c.SetArgs(args)
 	return c.ExecuteC()
 }

@@ -171,6 +171,9 @@ func profileSetCommand() *cobra.Command {
 		RunE: func(c *cobra.Command, args []string) error {
 			return updateProfiles(func(all *profiles) error {
 				s := all.Profiles[args[0]]
+				if s == nil && strings.Contains(args[0], "=") { // rpk changes the current profile.
+					return Usagef("the profile's name must precede the settings: %s", c.UseLine())
+				}
 				if s == nil {
 					s = settings{}
 					all.Profiles[args[0]] = s

@@ -53,7 +53,7 @@ var FlagAliases = map[string][]FlagAlias{
 	"acl create": principalAliases,
 	"acl list":   principalAliases,
 	"consume": {
-		brokerListAlias, partitionsAlias, regexAlias, topicAlias,
+		brokerListAlias, partitionsAlias, topicAlias,
 		{Name: "from-beginning", Flag: "offset", Value: "start"},
 		{Name: "max-messages", Shorthand: "c", Flag: "num"},
 	},

@@ -4,16 +4,21 @@ package suggest
 // to each command that has that flag and no such entry in FlagAliases.
 var FlagEquivalents = map[string]string{
 	"add-config":         "set",
+	"allow-host":         "host",
 	"allow-principal":    "allow",
 	"broker-list":        "brokers",
 	"command-config":     "profile",
 	"delete-config":      "unset",
+	"deny-host":          "host",
 	"deny-principal":     "deny",
+	"dry":                "dry-run",
 	"execute":            "yes",
 	"force":              "yes",
 	"isolation-level":    "read-committed",
 	"no-confirm":         "yes",
 	"replication-factor": "replicas",
+
+	"resource-pattern-type": "prefixed",
 }
 
 const (
@@ -36,21 +41,28 @@ var CommandFlagHints = map[string]map[string]string{
 		"K":          keyFormatHint,
 		"print-keys": keyFormatHint,
 		"q":          "omit it, and use 2>/dev/null to hide everything except the records",
+		"r":          "use --regex, whose patterns must match the whole name",
 		"tail":       "use --offset -N --exit for the last N records of each partition",
 	},
 	"group reset": {
-		"all-topics":  "omit it, because the default is every topic with committed offsets",
-		"by-duration": "use --to @AGE, such as @1h30m",
-		"newest":      "use --to end",
-		"oldest":      "use --to start",
-		"to-datetime": "use --to @TIME, such as @2026-01-31T12:00:00Z",
-		"to-offset":   "use --to OFFSET",
+		"all-topics":       "omit it, because the default is every topic with committed offsets",
+		"allow-new-topics": "omit it, because --topic accepts any topic",
+		"by-duration":      "use --to @AGE, such as @1h30m",
+		"newest":           "use --to end",
+		"oldest":           "use --to start",
+		"to-datetime":      "use --to @TIME, such as @2026-01-31T12:00:00Z",
+		"to-offset":        "use --to OFFSET",
 	},
 	"produce":              {"K": keyFormatHint, "v": valueHint, "value": valueHint},
 	"topic add-partitions": {"partitions": "use --to for the new total, or --add"},
-	"topic alter":          {"partitions": "use `troupe topic add-partitions TOPIC --to N`"},
-	"topic trim":           {"offset": "use --to, where -N means N offsets before the end"},
-	"user create":          {"p": passwordHint, "password": passwordHint},
+	"topic alter": {
+		"append":     "use --set NAME+=VALUE",
+		"partitions": "use `troupe topic add-partitions TOPIC --to N`",
+		"subtract":   "use --set NAME-=VALUE",
+	},
+	"topic trim":    {"offset": "use --to, where -N means N offsets before the end"},
+	"txn producers": {"topics": "pass the topics as arguments"},
+	"user create":   {"p": passwordHint, "password": passwordHint},
 }
 
 // Closest returns the candidate that is most similar to name, or "" if all of them differ in more than
