@@ -28,5 +28,7 @@ func TestCommandsWhileOnePartitionIsOffline(t *testing.T) {
 		expect{line: "topic delete t --dry-run", out: "partitions: 2, offsets: -"},
 		expect{line: "topic trim t --to end --dry-run", code: 1},
 		expect{line: "group reset g --to end --dry-run", code: 1},
+		// The key hashes to partition 0.
+		expect{line: "produce t -k 42 --tombstone -o %p", out: "0", err: "partition 1 is unavailable", code: 1},
 	)
 }

@@ -3,6 +3,12 @@ package cli
 import (
 	"strings"
 	"testing"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/troupe-mq/troupe/e2e/internal/inprocess"
+	"github.com/troupe-mq/troupe/e2e/troupetest"
 )
 
 func testProduceAndConsume(s shell) {
@@ -82,5 +88,26 @@ func testLargeValue(s shell) {
 	)
 	if got := s.run("", "consume", "big", "-e"); got.out != big+"\n" {
 		s.t.Errorf("consumed value differs: got %d bytes, want %d: %s", len(got.out), len(big), got.err)
+	}
+}
+
+func TestBoundedReadsTimeOutAtUnreadableRecord(t *testing.T) {
+	s := shell{t: t, cluster: inprocess.Start(t, troupetest.Nodes(1), troupetest.Topic("ledger", 1))}
+	s.mustRun("", "produce ledger a")
+	s.cluster.ControlKey(int16(kmsg.Fetch), func(r kmsg.Request) (kmsg.Response, error, bool) {
+		s.cluster.KeepControl()
+		response := r.ResponseKind().(*kmsg.FetchResponse)
+		for _, topic := range r.(*kmsg.FetchRequest).Topics {
+			response.Topics = append(response.Topics, kmsg.FetchResponseTopic{
+				Topic: topic.Topic, TopicID: topic.TopicID,
+				Partitions: []kmsg.FetchResponseTopicPartition{{ErrorCode: kerr.KafkaStorageError.Code}},
+			})
+		}
+		return response, nil, true
+	})
+
+	// On a busy machine, the short timeout can also expire before the read.
+	for _, line := range []string{"consume ledger --exit", "topic export ledger -"} {
+		s.awaitOutput(expect{line: line + " --timeout 500ms", err: "ledger-0 at offset 0 within 500ms", code: 1})
 	}
 }

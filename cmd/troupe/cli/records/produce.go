@@ -29,6 +29,8 @@ type produceOptions struct {
 	acks                 string
 	batch                batchLimit
 	schemas              encodeOptions
+
+	deletesKey bool // the only record is a tombstone for --key, whose partitions are unknown
 }
 
 // ProduceCommand returns `troupe produce`.
@@ -45,6 +47,9 @@ if a record fails or no acknowledgement arrives within --timeout. A missing topi
 --format is text (one value per line), json (the output of consume --format json) or a template: %k key, %v value,
 %H header count, %h{%k=%v } headers, %p partition, %d timestamp in ms, \t and \n. A tombstone requires "value": null
 or --tombstone. To copy a topic with its schemas, use troupe topic export.
+
+Keys are hashed with Java's murmur2, unlike in librdkafka. --key with --tombstone and no VALUE or --partition therefore
+reads the topic, and also writes to each partition that holds the key. If that search is incomplete, the exit code is 1.
 
 Lines must be UTF-8, or UTF-16 with a byte order mark. The mark, the CR of CRLF and the blank rows of a table are
 removed. A template does not interpret CSV quotes, and rejects a cell that has them. To send exact bytes, use --raw,
@@ -79,7 +84,7 @@ An Avro union uses the first matching branch unless you write the value as {"typ
 	f.Int32VarP(&p.partition, "partition", "p", anyPartition, "produce to this partition regardless of the key")
 	f.BoolVar(&p.repartition, "repartition", false, repartitionUsage)
 	f.BoolVarP(&p.tombstone, "tombstone", "Z", false,
-		"write empty values as null; with --key and no VALUE, write a single tombstone")
+		"write empty values as null; with --key and no VALUE, delete that key")
 	f.StringVarP(&p.compression, "compression", "z", "snappy", "compression codec: none, gzip, snappy, lz4 or zstd")
 	f.StringVar(&p.schemas.registry, "registry", "", "schema registry URL (default: the built-in registry)")
 	f.StringVar(&p.schemas.value, "schema", "", "value schema: a subject (latest version) or a schema ID")
@@ -133,6 +138,7 @@ func (p *produceOptions) clientOptions() ([]kgo.Opt, error) {
 func (p *produceOptions) newSource(in io.Reader, topic string, values []string) (recordSource, error) {
 	if p.tombstone && len(values) == 0 && p.key != "" {
 		values = []string{""}
+		p.deletesKey = p.partition < 0
 	}
 
 	switch {
@@ -188,7 +194,7 @@ func (p *produceOptions) run(t *cli.Tool, c *cobra.Command, topic string, next r
 		return err
 	}
 
-	return cli.CommandError(produceAll(ctx, s, report, func() (*kgo.Record, error) {
+	nextEncoded := func() (*kgo.Record, error) {
 		r, err := next()
 		if err != nil {
 			return nil, err
@@ -205,7 +211,16 @@ func (p *produceOptions) run(t *cli.Tool, c *cobra.Command, topic string, next r
 		r.Topic = topic
 		r.Headers = append(r.Headers, extraHeaders...)
 		return r.Record, encoder.encode(ctx, r)
-	}))
+	}
+	if !p.deletesKey {
+		return cli.CommandError(produceAll(ctx, s, report, nextEncoded))
+	}
+
+	tombstone, err := nextEncoded()
+	if err != nil {
+		return cli.Failf("%s: %w", cli.Sanitize(topic), err)
+	}
+	return cli.CommandError(p.deleteKey(ctx, c, s, report, tombstone))
 }
 
 // applyFlags applies --key, --tombstone, --partition and --repartition to r.

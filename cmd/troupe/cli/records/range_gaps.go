@@ -88,6 +88,7 @@ func (r *rangeReader) probe(
 		if next > p.Offset {
 			advanced, p.Offset = true, next
 			r.next.AddOffset(p.Topic, p.Partition, next, -1)
+			r.idleSince = time.Now()
 		}
 		if stop, _ := r.stop.Lookup(p.Topic, p.Partition); p.Offset < stop.At {
 			foundRecord = foundRecord || len(read.Records) > 0
@@ -121,6 +122,28 @@ func (r *rangeReader) reportUnreadable(o kadm.Offset) {
 		return
 	}
 	r.unreadable.Add(o)
-	r.Notef("warning: cannot read %s-%d at offset %d (KAFKA_STORAGE_ERROR); retrying. "+
-		"Run `troupe cluster status` for the cause", cli.Sanitize(o.Topic), o.Partition, o.At)
+	r.idleSince = time.Now()
+	r.Notef("warning: cannot read %s-%d at offset %d (KAFKA_STORAGE_ERROR); retrying for %v. "+
+		"Run `troupe cluster status` for the cause", cli.Sanitize(o.Topic), o.Partition, o.At, r.Tool.Timeout)
+}
+
+// checkIdle fails if the reader has waited at an unreadable offset for --timeout. By then, it has
+// read all other partitions.
+func (r *rangeReader) checkIdle() error {
+	if len(r.next) == 0 || time.Since(r.idleSince) < r.Tool.Timeout {
+		return nil
+	}
+
+	pending := r.next.Sorted()
+	for _, o := range pending {
+		if failed, ok := r.unreadable.Lookup(o.Topic, o.Partition); ok && failed.At == o.At {
+			return cli.Failf("cannot read %s-%d at offset %d within %v (KAFKA_STORAGE_ERROR): run `troupe cluster "+
+				"status` for the cause, or increase --timeout", cli.Sanitize(o.Topic), o.Partition, o.At, r.Tool.Timeout)
+		}
+	}
+
+	if o := pending[0]; r.failsIfIdle {
+		return cli.Failf("received no record of %s-%d within %v", cli.Sanitize(o.Topic), o.Partition, r.Tool.Timeout)
+	}
+	return nil
 }

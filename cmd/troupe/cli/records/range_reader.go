@@ -27,6 +27,12 @@ type rangeReader struct {
 	// unreadable contains the last offset of each partition for which a storage error was reported.
 	unreadable kadm.Offsets
 	afterPoll  func() error // if set, is called after the records of each poll
+
+	// idleSince is the time of the last progress, or of the last new storage error.
+	idleSince time.Time
+	// failsIfIdle applies --timeout to a bounded read even without a storage error. Other reads
+	// wait, because a quota or a slow network can delay a fetch for longer.
+	failsIfIdle bool
 }
 
 // newRangeReader resolves the topics and the start and stop offsets. to is nil for an unbounded
@@ -138,6 +144,7 @@ func (r *rangeReader) run(ctx context.Context, do func(*kgo.Record) error) error
 	})
 	r.Client.AddConsumePartitions(begin)
 
+	r.idleSince = time.Now()
 	for len(r.next) > 0 {
 		fetched, err := r.poll(ctx)
 		if err != nil {
@@ -155,10 +162,15 @@ func (r *rangeReader) run(ctx context.Context, do func(*kgo.Record) error) error
 			return err
 		}
 
-		if fetched.NumRecords() == 0 && r.stop != nil {
+		if fetched.NumRecords() > 0 {
+			r.idleSince = time.Now()
+		} else if r.stop != nil {
 			r.skipGaps(ctx)
 		}
 		r.removeFinished()
+		if err := r.checkIdle(); err != nil {
+			return err
+		}
 	}
 	return nil
 }
