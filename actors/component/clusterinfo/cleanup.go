@@ -41,3 +41,16 @@ type Cleanup struct {
 	Total        int64 `json:"Total"`
 	IsUpperBound bool  `json:"IsUpperBound"` // fewer offsets may be deleted
 }
+
+// TrimTag is a private tagged field of a ListOffsets partition, which previews a DeleteRecords
+// request. It is empty in the request, and a TrimVerdict in JSON in the leader's response.
+const TrimTag = 29321
+
+// FindTrimTag returns the value of TrimTag, and whether the tag is present.
+func FindTrimTag(tags *kmsg.Tags) (value []byte, found bool) { return findTag(tags, TrimTag) }
+
+// TrimVerdict is the error with which a topic rejects DeleteRecords. It is zero if there is none.
+type TrimVerdict struct {
+	Code    int16  `json:"Code"`
+	Message string `json:"Message"`
+}

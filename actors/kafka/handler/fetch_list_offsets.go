@@ -105,6 +105,7 @@ func listOffsets(c *Call) {
 					err = errNotLeader(l.partition)
 				} else {
 					pending.respond(l, &p.UnknownTags, &part.UnknownTags)
+					c.addTrimVerdict(topic, &p.UnknownTags, &part.UnknownTags)
 					policy, wantsCleanup := clusterinfo.FindCleanupTag(&p.UnknownTags)
 					resolve := func() {
 						readCommitted := request.IsolationLevel == isolationReadCommitted

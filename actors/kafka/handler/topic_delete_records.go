@@ -1,12 +1,14 @@
 package handler
 
 import (
+	"encoding/json"
 	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/troupe-mq/troupe/actors/component/clusterinfo"
 	"github.com/troupe-mq/troupe/actors/monitoring/inflight"
 	"github.com/troupe-mq/troupe/actors/replica"
 	"github.com/troupe-mq/troupe/actors/security/authz"
@@ -110,6 +112,25 @@ func (c *Call) findTrimmableTopic(name string) (*metadata.Topic, *protocol.Error
 		return nil, err
 	}
 	return t, nil
+}
+
+// addTrimVerdict responds to clusterinfo.TrimTag, if the request has it.
+func (c *Call) addTrimVerdict(t *metadata.Topic, request, response *kmsg.Tags) {
+	if _, wanted := clusterinfo.FindTrimTag(request); !wanted {
+		return
+	}
+
+	err := errTopicDenied
+	if c.isAllowed(authz.Delete, authz.Topic, t.Name) {
+		err = c.Cluster.Image().CheckOperation(t, metadata.OpDeleteRecords)
+	}
+
+	var verdict clusterinfo.TrimVerdict
+	if err != nil {
+		verdict = clusterinfo.TrimVerdict{Code: err.Kafka.Code, Message: err.Detail}
+	}
+	encoded, _ := json.Marshal(verdict) // A number and a string always encode.
+	response.Set(clusterinfo.TrimTag, encoded)
 }
 
 // trimPartition sends one trim to the partition's leader.

@@ -119,31 +119,57 @@ func loadUsage(ctx context.Context, client *userClient, rows []topicRow) (since 
 func (c *Console) describeDependents(ctx context.Context, client *userClient, topic string, page *pageData) []string {
 	var report traffic.Report
 	var trafficErr error
-	view := &topicView{topicRow: topicRow{Name: topic}}
+	var dependents diagnosis.Dependents
 	groupsErr := runConcurrently(
 		func() error {
 			query := traffic.Query{Topics: []string{topic}, Usage: true, By: traffic.ByClientAndTopic}
 			report, trafficErr = client.Traffic(ctx, query)
 			return nil
 		},
-		func() error {
-			offsets, err := fetchScanBounds(ctx, client, topic)
-			return cmp.Or(err, c.loadTopicGroups(ctx, client, view, &offsets))
+		func() (err error) {
+			dependents, err = c.loadAffectedGroups(ctx, client, topic, nil)
+			return err
 		})
 
-	if groupsErr == nil && view.GroupsNotSearched > 0 {
-		groupsErr = fmt.Errorf("the search omitted %s", pluralize(view.GroupsNotSearched, "group"))
-	}
 	page.addWarning("the deletion will be rejected", client.CheckNotProtected(ctx, topic))
 	page.addWarning("more clients may use the topic", trafficErr)
 	page.addWarning("more groups may use the topic", groupsErr)
 
-	dependents := diagnosis.Dependents{Unread: map[string]int64{}, IsLimited: view.mayHideGroups}
 	dependents.AddTraffic(report, topic, report.Entries, time.Now())
+	return dependents.Lines(math.MaxInt)
+}
+
+// describeUnread lists the groups that have not read the records before cutoffs. It adds a warning
+// to page if the list is incomplete.
+func (c *Console) describeUnread(
+	ctx context.Context, client *userClient, topic string, cutoffs adminclient.Cutoffs, page *pageData,
+) []string {
+	if len(cutoffs) == 0 {
+		return nil
+	}
+
+	dependents, err := c.loadAffectedGroups(ctx, client, topic, cutoffs)
+	page.addWarning("more groups may use the topic", err)
+	return dependents.Lines(math.MaxInt)
+}
+
+// loadAffectedGroups returns the groups of a topic that cutoffs affects. The result is valid even
+// with an error.
+func (c *Console) loadAffectedGroups(
+	ctx context.Context, client *userClient, topic string, cutoffs adminclient.Cutoffs,
+) (diagnosis.Dependents, error) {
+	view := &topicView{topicRow: topicRow{Name: topic}}
+	offsets, err := fetchScanBounds(ctx, client, topic)
+	err = cmp.Or(err, c.loadTopicGroups(ctx, client, view, &offsets, cutoffs))
+	if err == nil && view.GroupsNotSearched > 0 {
+		err = fmt.Errorf("the search omitted %s", pluralize(view.GroupsNotSearched, "group"))
+	}
+
+	dependents := diagnosis.Dependents{Unread: map[string]int64{}, IsLimited: view.mayHideGroups}
 	for _, g := range view.Groups {
 		dependents.AddUnread(g.Name, g.Lag)
 	}
-	return dependents.Lines(math.MaxInt)
+	return dependents, err
 }
 
 // loadDisk sets the growth of the node's disk. Other nodes that do not respond cause no error.

@@ -14,7 +14,6 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/client/adminclient"
 	"github.com/troupe-mq/troupe/actors/security/authz"
-	"github.com/troupe-mq/troupe/protocol/configdef"
 )
 
 // deleteRecordsView is the template data for previewing the deletion of a topic's oldest records.
@@ -27,8 +26,11 @@ type deleteRecordsView struct {
 	Partitions     []int32
 	Choices        []choice
 	Rows           []deleteRecordsRow
-	Total          int64  // sum of Deleted
-	TieredNotice   string // empty if the topic is known not to be tiered
+	Total          int64    // sum of Deleted
+	TieredNotice   string   // empty if the topic is known not to be tiered
+	Unread         []string // lists the groups that have not read the deleted records
+
+	cutoffs adminclient.Cutoffs
 }
 
 type deleteRecordsRow struct {
@@ -65,6 +67,7 @@ func (c *Console) deleteRecordsPage(ctx context.Context, r *http.Request) (*page
 		page.addWarning("cannot delete records", err)
 	} else if view.To != "" {
 		page.addWarning("cannot preview the deletion", view.buildPreview(ctx, client))
+		view.Unread = c.describeUnread(ctx, client, view.Topic, view.cutoffs, page)
 	}
 	return page, nil
 }
@@ -117,6 +120,7 @@ func (v *deleteRecordsView) buildPreview(ctx context.Context, client *userClient
 		v.Rows = append(v.Rows, row)
 		v.Total += row.Deleted
 	}
+	v.cutoffs = adminclient.TrimCutoffs(plan)
 	v.TieredNotice = tieredDeletionNotice(ctx, client, v.Topic)
 	return nil
 }
@@ -162,7 +166,7 @@ func (c *Console) deleteRecords(ctx context.Context, r *http.Request) (string, e
 	if err := client.ApplyTrim(ctx, plan); err != nil {
 		return "", err
 	}
-	return topicURL(topic), trimError(plan)
+	return topicURL(topic), c.trimError(plan)
 }
 
 func failedTargets(plan []adminclient.Target) []adminclient.Target {
@@ -170,16 +174,17 @@ func failedTargets(plan []adminclient.Target) []adminclient.Target {
 }
 
 // trimError summarizes the failures in an applied plan. It returns nil if all partitions succeeded.
-func trimError(plan []adminclient.Target) error {
+func (c *Console) trimError(plan []adminclient.Target) error {
 	failed := failedTargets(plan)
 	if len(failed) == 0 {
 		return nil
 	}
 
 	err := failed[0].Err
-	if errors.Is(err, kerr.PolicyViolation) { // DeleteRecords responses have no error message.
-		err = withBrokerMessage(err, "cleanup.policy must include delete, "+configdef.DeletionProtection+
-			" must be false, and the topic must not belong to a mirror, a restore or the schema registry")
+	if check := c.options.CheckDeleteRecords; check != nil && errors.Is(err, kerr.PolicyViolation) {
+		if cause := check(failed[0].Topic); cause != nil { // DeleteRecords responses have no error message.
+			err = withBrokerMessage(err, cause.Error())
+		}
 	}
 	return httpError{
 		status: httpStatusOf(err),

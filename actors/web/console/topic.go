@@ -128,7 +128,7 @@ func (c *Console) topicPage(ctx context.Context, r *http.Request) (*pageData, er
 	view.pager, view.Rows = paginate(r, rows)
 	view.Rate = view.Traffic.report.WriteRate(d.Topic, view.Partitions, view.Traffic.report.Entries)
 
-	err = c.loadTopicGroups(ctx, client, view, &offsets)
+	err = c.loadTopicGroups(ctx, client, view, &offsets, nil)
 	page.addWarning("cannot list all consumer groups", err)
 	view.HasAllGroups = err == nil && view.GroupsNotSearched == 0
 	return page, nil

@@ -14,9 +14,11 @@ import (
 // maxGroupsSearched bounds the cost of a topic page. The Kafka API cannot list groups by topic.
 const maxGroupsSearched = 500
 
-// loadTopicGroups finds the groups that have committed offsets or assignments in the topic. Their Lag
-// covers only this topic.
-func (c *Console) loadTopicGroups(ctx context.Context, client *userClient, v *topicView, logs *logOffsets) error {
+// loadTopicGroups finds the groups that have committed offsets or assignments in the topic, and
+// that cutoffs affects. Their Lag covers only this topic.
+func (c *Console) loadTopicGroups(
+	ctx context.Context, client *userClient, v *topicView, logs *logOffsets, cutoffs adminclient.Cutoffs,
+) error {
 	timeout := c.options.PageTimeout / 3 // the rest of the page must not wait long for unrelated groups
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
@@ -43,7 +45,7 @@ func (c *Console) loadTopicGroups(ctx context.Context, client *userClient, v *to
 		for _, g := range batch {
 			g.retainTopic(v.Name)
 			g.Partitions = g.Lags(bounds.Lookup)
-			usesTopic[g] = g.CommittedErr == nil && len(g.Partitions) > 0
+			usesTopic[g] = g.CommittedErr == nil && len(g.Partitions) > 0 && cutoffs.Affects(&g.Group, v.Name)
 		}
 		c.sumOffsetLag(searchCtx, client, batch)
 		return nil

@@ -71,10 +71,6 @@ func DescribeError(err error, message string) string {
 		text = coded.Message + ": " + Sanitize(cmp.Or(strings.TrimSpace(message), coded.Description))
 		if hint := errorHints[coded]; hint != "" {
 			text += " (" + hint + ")"
-		} else if coded == kerr.PolicyViolation && message == "" {
-			text += " (if the topic does not exist, `troupe topic create` shows the rule that prevents its creation; " +
-				"the topics of a mirror and of the schema registry are read-only; " +
-				"troupe.deletion.protection prevents deletions)"
 		}
 	// franz-go does not export these errors, so only their text identifies them.
 	case strings.Contains(text, "request key is unknown"), strings.Contains(text, "broker is too old"):

@@ -3,6 +3,7 @@ package topics
 import (
 	"cmp"
 	"context"
+	"maps"
 	"slices"
 	"time"
 
@@ -22,6 +23,48 @@ func loadDependents(
 	report, _ := s.Traffic(ctx, traffic.Query{Topics: names, Usage: true, By: traffic.ByClientAndTopic})
 	clients := report.EntriesByTopic()
 
+	all := loadGroups(ctx, s, names, bounds, nil)
+	for name, d := range all {
+		d.AddTraffic(report, name, clients[name], time.Now())
+		all[name] = d
+	}
+	return all
+}
+
+// unreadTimeout leaves time for the change itself if a coordinator is unavailable.
+const unreadTimeout = 10 * time.Second
+
+// DescribeUnread lists the groups that have not read the records before cutoffs. Each line starts
+// with the topic's name, and the caller must escape it.
+func DescribeUnread(ctx context.Context, s *cli.Session, cutoffs adminclient.Cutoffs) (lines []string) {
+	if len(cutoffs) == 0 {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, unreadTimeout)
+	defer cancel()
+
+	names := slices.Sorted(maps.Keys(cutoffs))
+	bounds, _ := s.Admin.ListAvailableBounds(ctx, names...) // A missing offset makes the lag unknown.
+	all := loadGroups(ctx, s, names, bounds, cutoffs)
+
+	for _, name := range names {
+		for _, line := range all[name].Lines(maxPlanLineBytes) {
+			lines = append(lines, name+": "+line)
+		}
+	}
+	return lines
+}
+
+func noteUnread(ctx context.Context, s *cli.Session, cutoffs adminclient.Cutoffs) {
+	for _, line := range DescribeUnread(ctx, s, cutoffs) {
+		s.Notef("%s", cli.Sanitize(line))
+	}
+}
+
+// loadGroups is like loadDependents, but returns only the groups that cutoffs affects.
+func loadGroups(
+	ctx context.Context, s *cli.Session, names []string, bounds adminclient.Bounds, cutoffs adminclient.Cutoffs,
+) map[string]diagnosis.Dependents {
 	// Without Describe on the cluster, brokers omit the groups that the user may not describe.
 	request := kmsg.NewPtrDescribeClusterRequest()
 	request.IncludeClusterAuthorizedOperations = true
@@ -30,20 +73,19 @@ func loadDependents(
 
 	all := make(map[string]diagnosis.Dependents, len(names))
 	for _, name := range names {
-		d := diagnosis.Dependents{Unread: map[string]int64{}, IsLimited: isLimited}
-		d.AddTraffic(report, name, clients[name], time.Now())
-		all[name] = d
+		all[name] = diagnosis.Dependents{Unread: map[string]int64{}, IsLimited: isLimited}
 	}
 
-	if err := addUnread(ctx, s, all, bounds); err != nil {
+	if err := addUnread(ctx, s, all, bounds, cutoffs); err != nil {
 		s.Notef("more groups may use the topics: %s", cli.DescribeError(err, ""))
 	}
 	return all
 }
 
-// addUnread adds the offset lag of every group in the topics. It continues after an error.
+// addUnread adds the offset lag of the groups that cutoffs affects. It continues after an error.
 func addUnread(
 	ctx context.Context, s *cli.Session, topics map[string]diagnosis.Dependents, bounds adminclient.Bounds,
+	cutoffs adminclient.Cutoffs,
 ) error {
 	listed, err := s.Admin.ListGroups(ctx)
 	if len(listed) == 0 {
@@ -59,7 +101,7 @@ func addUnread(
 		err = cmp.Or(err, g.Err)
 		lags[i] = slices.DeleteFunc(g.Lags(bounds.Lookup), func(p adminclient.PartitionLag) bool {
 			_, isSelected := topics[p.Topic]
-			return !isSelected
+			return !isSelected || !cutoffs.Affects(g, p.Topic)
 		})
 	}
 

@@ -3,10 +3,12 @@ package topics
 import (
 	"context"
 	"errors"
+	"maps"
 	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/troupe-mq/troupe/actors/client/adminclient"
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
@@ -46,9 +48,6 @@ func trimCommand(t *cli.Tool) *cobra.Command {
 				return cli.UsageError(err)
 			}
 
-			if err := s.Admin.CheckNotProtected(ctx, args...); err != nil {
-				return cli.Failure{Err: err}
-			}
 			b, err := records.ListBounds(ctx, s, false, partitions, args)
 			if err != nil {
 				return err
@@ -60,6 +59,9 @@ func trimCommand(t *cli.Tool) *cobra.Command {
 			if err != nil {
 				return err
 			}
+			if err := checkTrim(ctx, s, plan, a.PlanOnly()); err != nil {
+				return err
+			}
 
 			records.NoteTime(s.Printer, "selecting records before", p)
 			rows, err := trimRows(plan)
@@ -67,6 +69,7 @@ func trimCommand(t *cli.Tool) *cobra.Command {
 				return err
 			}
 			if a.PlanOnly() {
+				noteUnread(ctx, s, adminclient.TrimCutoffs(plan))
 				return errors.Join(s.PrintRows(rows), a.FinishPlan())
 			}
 
@@ -87,6 +90,20 @@ func trimCommand(t *cli.Tool) *cobra.Command {
 	c.Flags().Int32SliceVarP(&partitions, "partition", "p", nil, "partitions to trim (default: all)")
 	a.AddFlags(c)
 	return c
+}
+
+// checkTrim fails if any topic would reject the trim, so that the other topics retain their records.
+func checkTrim(ctx context.Context, s *cli.Session, plan []adminclient.Target, planOnly bool) error {
+	verdicts := s.Admin.CheckTrim(ctx, plan)
+
+	var failed []cli.Result
+	for _, topic := range slices.Sorted(maps.Keys(verdicts)) {
+		// The broker must receive an unauthorized trim, because it audits the denial.
+		if v := verdicts[topic]; planOnly || v.Code != kerr.TopicAuthorizationFailed.Code {
+			failed = append(failed, cli.NewResult(topic, "", kerr.ErrorForCode(v.Code), v.Message))
+		}
+	}
+	return cli.JoinFailures(failed)
 }
 
 // trimRows returns the rows of a planned or applied trim, and a Failure that lists the partitions

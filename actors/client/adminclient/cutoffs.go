@@ -1,0 +1,34 @@
+package adminclient
+
+// Cutoffs holds the first offset that a change retains, by topic and partition. It omits the
+// partitions that lose no records. A nil value stands for the deletion of the topics.
+type Cutoffs map[string]map[int32]int64
+
+// TrimCutoffs returns the cutoffs of a planned trim.
+func TrimCutoffs(plan []Target) Cutoffs {
+	cutoffs := Cutoffs{}
+	for _, t := range plan {
+		if t.Offset > t.Start {
+			cutoffs.add(t.Topic, t.Partition, t.Offset)
+		}
+	}
+	return cutoffs
+}
+
+func (c Cutoffs) add(topic string, partition int32, offset int64) {
+	if c[topic] == nil {
+		c[topic] = map[int32]int64{}
+	}
+	c[topic][partition] = offset
+}
+
+// Affects reports whether the change deletes records of topic that g has not committed. The caller
+// must have loaded the group's offsets, and must check that the group uses the topic.
+func (c Cutoffs) Affects(g *Group, topic string) bool {
+	for partition, cutoff := range c[topic] {
+		if o, ok := g.Committed.Lookup(topic, partition); !ok || o.Err != nil || o.At < cutoff {
+			return true
+		}
+	}
+	return c == nil
+}

@@ -1,0 +1,71 @@
+package cli
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/troupe-mq/troupe/e2e/internal/inprocess"
+	"github.com/troupe-mq/troupe/e2e/troupetest"
+)
+
+func TestResetRejectsOffsetBeyondLogEnd(t *testing.T) {
+	s := shell{t: t, cluster: inprocess.Start(t, troupetest.Nodes(1), troupetest.Topic("orders", 2))}
+	const reset, script = "group reset billing ", "kafka-consumer-groups --group billing --reset-offsets "
+	s.checkCommands(
+		expect{line: "produce orders -p 0 a b c"},
+		expect{line: reset + "--to 1 --topic orders:0 --yes", out: "orders 0 - 1"},
+		expect{line: reset + "--to 1799556867 --yes", err: "use --to @TIME", code: 1},
+		expect{line: reset + "--to 3 --dry-run", err: "cannot reset orders-1 to 3", code: 1},
+		expect{line: reset + "--offsets - --yes", in: "orders,0,4\n", err: "exceeds the log end offset 3", code: 1},
+
+		// The end itself is valid, and relative positions and Kafka's script stop there.
+		expect{line: reset + "--to 3 --topic orders:0 --dry-run", out: "orders 0 1 3"},
+		expect{line: reset + "--to +9 --dry-run", out: "orders 0 1 3"},
+		expect{line: reset + "--shift 9 --dry-run", out: "orders 0 1 3"},
+		expect{line: script + "--topic orders --to-offset 9 --dry-run", out: "billing orders 0 3"},
+	)
+}
+
+func TestTrimPlanFailsWithTheCause(t *testing.T) {
+	s := startWithAuthorizer(t)
+	s.checkCommands(
+		expect{line: "topic create prices --partitions 1 --set cleanup.policy=compact"},
+		expect{line: "produce prices -k k v"},
+	)
+	before := s.mustRun("", "consume orders --exit")
+
+	// The cause does not depend on the permission to read the settings.
+	s.deny("describe_configs", "--topic prices")
+	for _, flag := range []string{"--dry-run", "--yes"} {
+		got := s.run("", "topic", "trim", "orders", "prices", "--to", "end", flag)
+		if got.code != 1 || !strings.HasSuffix(strings.TrimSpace(got.err), "its cleanup.policy is compact") {
+			t.Errorf("%s: got exit code %d and %q, want 1 and only the policy", flag, got.code, got.err)
+		}
+	}
+	if after := s.mustRun("", "consume orders --exit"); after != before || after == "" {
+		t.Errorf("got records %q in the other topic, want %q", after, before)
+	}
+
+	s.deny("delete", "--topic orders")
+	s.checkCommands(expect{line: "topic trim orders --to end --dry-run", err: "TOPIC_AUTHORIZATION_FAILED", code: 1})
+}
+
+func TestPlansNameOnlyGroupsThatLoseRecords(t *testing.T) {
+	s := shell{t: t, cluster: inprocess.Start(t, troupetest.Nodes(1), troupetest.Topic("orders", 1))}
+	s.checkCommands(
+		expect{line: "produce orders -f %d,%v\\n", in: "1600000000000,a\n1600000000000,b\n"},
+		expect{line: "produce orders c d"},
+		expect{line: "group reset slow --to 1 --topic orders --yes"},
+		expect{line: "group reset fast --to 2 --topic orders --yes"},
+	)
+
+	for line, in := range map[string]string{
+		"topic trim orders --to 2 --dry-run": "",
+	} {
+		got := s.run(in, splitArgs(line)...)
+		plan := got.out + got.err
+		if got.code != 0 || !strings.Contains(plan, "slow (3 offsets)") || strings.Contains(plan, "fast") {
+			t.Errorf("%s: got exit code %d, want 0 and only the group slow in:\n%s", line, got.code, plan)
+		}
+	}
+}
