@@ -117,7 +117,12 @@ func TestConsoleForms(t *testing.T) {
 		t.Fatal(err)
 	}
 	plan := "/console/group/reset?name=billing&to=start"
-	checkContains(t, getPage(t, b, plan), `name="row" value="orders/2/0"`, "Reset 1\u00a0partition")
+	checkContains(t, getPage(t, b, plan), `name="row" value="orders/2/0"`, `name="row" value="orders/0/0"`,
+		"Reset 3\u00a0partitions")
+	beyondEnd := getPage(t, b, "/console/group/reset?name=billing&to=offset&at=1799556867")
+	if !strings.Contains(beyondEnd, "for a time, select timestamp") || strings.Contains(beyondEnd, `name="row"`) {
+		t.Errorf("want no plan for an offset beyond the log end: %s", beyondEnd)
+	}
 	committed := func() int64 {
 		all, err := admin.FetchOffsets(t.Context(), "billing")
 		if err != nil {
@@ -266,7 +271,7 @@ func TestConsoleRedrivesSelectedRecords(t *testing.T) {
 	if got := strings.Join(written(), ","); got != "two,one,four" {
 		t.Errorf("got records %s, want two,one,four", got)
 	}
-	if _, rows := form(page+"&old=1", nil); len(rows) != 4 {
-		t.Errorf("got rows %q, want 4 including redriven records", rows)
+	if fields, _ := form(page+"&old=1", nil); len(fields["again"]) != 4 {
+		t.Errorf("got rows %q, want 4 redriven records", fields["again"])
 	}
 }

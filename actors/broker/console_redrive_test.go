@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/troupe-mq/troupe/actors/broker"
+	"github.com/troupe-mq/troupe/actors/client/adminclient"
 	"github.com/troupe-mq/troupe/actors/client/redrive"
 	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
@@ -306,5 +307,45 @@ func TestRedriveStopsWhenProgressIsFull(t *testing.T) {
 	request.Matches = nil
 	if _, err := redriver.Run(t.Context(), request, nil); err != nil || jobsEndOffset(t, client) != n {
 		t.Errorf("got %d redriven records and %v, want each of %d once", jobsEndOffset(t, client), err, n)
+	}
+}
+
+// Two tabs, or the Back button, submit the same form twice.
+func TestConsoleRepeatsOnlyRowsShownAsRedriven(t *testing.T) {
+	const n, path = 4, deadLettersPath + "&old=1"
+	b, client := startWithDeadLetters(t, n)
+	submit := func(fields url.Values, want int) {
+		t.Helper()
+		code, _ := submitForm(t, b, "", path, fields, nil)
+		if got := jobsEndOffset(t, client) - n; code != http.StatusSeeOther || got != want {
+			t.Errorf("got status %d and %d redriven records, want 303 and %d", code, got, want)
+		}
+	}
+
+	first, second := parseFormFields(getPage(t, b, path)), parseFormFields(getPage(t, b, path))
+	submit(first, n)
+	submit(second, n)
+
+	third := parseFormFields(getPage(t, b, path))
+	third["again"] = []string{"0-1"}
+	submit(third, n+1)
+}
+
+// The first record is always committed, and the others are too few to cause a commit.
+func TestRedriveCommitsProgressOfSlowRun(t *testing.T) {
+	const n = 60
+	_, client := startWithDeadLetters(t, n)
+	request := redrive.Request{Group: "crew", DeadLetterTopic: "dlq.jobs", Spans: []redrive.Span{{Upto: n / 2}}, Rate: 10}
+
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	_, err := redrive.Client{Kafka: client, Timeout: polltest.HangTimeout}.Run(ctx, request, func(redrive.Result) {
+		progress, err := redrive.LoadProgress(t.Context(), adminclient.New(client), "crew", "dlq.jobs")
+		if err == nil && progress[0].Contains(1) {
+			cancel()
+		}
+	})
+	if ctx.Err() == nil {
+		t.Errorf("the run ended with error %v before it committed its second record", err)
 	}
 }

@@ -38,6 +38,8 @@ func testRedrive(s shell) {
 		expect{line: "consume tasks --exit", out: "a b c"},
 		expect{line: "group redrive workers --yes", out: "tasks tasks 3 1"},
 		expect{line: "group redrive workers --dry-run --format json", out: "[]"},
+		expect{line: "explain lag redrive.workers", out: "holds the progress of redrives"},
+		expect{line: "group delete redrive.workers --dry-run", err: "the next redrive repeats"},
 		expect{
 			line: "consume tasks --exit -o 3 -f %v:%h{%k=%v}\\n",
 			out:  "copied:troupe.redriven.letter=dlq.tasks-0-0 b:troupe.redriven.letter=dlq.tasks-0-2",

@@ -7,7 +7,7 @@ import { adminForms, charts, deleteRecords, events } from './admin.mjs'
 import { clientTraffic } from './clients.mjs'
 import { alice, attack, unsafeInteger, fill, maxInt64, hostile, large, shown, start } from './cluster.mjs'
 import { figures } from './figures.mjs'
-import { editedPreviews, partialRedrive, repeatedClicks } from './forms.mjs'
+import { completePlans, editedPreviews, partialRedrive, repeatedClicks, repeatedRedrive } from './forms.mjs'
 import { changedPassword, logout } from './login.mjs'
 import { reportFailure, seen, Tab, unvisited } from './page-checks.mjs'
 import { behindProxy } from './proxy.mjs'
@@ -225,12 +225,12 @@ async function reset(open) {
   const tab = await open(), { page } = tab
   await tab.go('/console/group/reset?name=billing')
   await page.selectOption('[name=to]', 'offset')
-  await page.fill('[name=at]', '2')
+  await page.fill('[name=at]', '1')
   await tab.press('Preview')
-  await tab.expectText('orders-0 3 2', 'orders-1 1 1')
+  await tab.expectText('orders-0 3 1', 'orders-1 1 1', 'orders-2 ')
   await tab.checkPage('reset-plan')
   await tab.press(await page.innerText('button.risk'))
-  await tab.expectText('orders-0 2 ', 'orders-1 1 ')
+  await tab.expectText('orders-0 1 ', 'orders-1 1 ')
 }
 
 async function redrive(open) {
@@ -324,9 +324,10 @@ async function deadNode(open, cluster) {
 // last.
 const scenarios = [transactions, links, attacks, largeValue, farOffsets, secondPage, limited, anonymous, wrongPassword,
   search, searchDuringOutage, withoutScripts, liveTail, forms, reset, redrive, redriveAll, backups, mirrors, throttled, clientTraffic, adminForms,
-  logout, changedPassword, charts, schemas, figures, behindProxy, deleteRecords, repeatedClicks, editedPreviews, partialRedrive, traces, deadNode, traceOfDeadNode, events]
+  logout, changedPassword, charts, schemas, figures, behindProxy, deleteRecords, repeatedClicks, editedPreviews, partialRedrive,
+  repeatedRedrive, completePlans, traces, deadNode, traceOfDeadNode, events]
 const shortScenarios = [everyPage, search, attacks, largeValue, limited, anonymous, backups, mirrors, schemas, traces, behindProxy, clientTraffic,
-  repeatedClicks, editedPreviews, partialRedrive]
+  repeatedClicks, editedPreviews, partialRedrive, repeatedRedrive, completePlans]
 
 async function runScenario(scenario, browser, cluster) {
   const [begun, pages] = [Date.now(), seen.pages]

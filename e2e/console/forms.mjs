@@ -125,18 +125,23 @@ async function settingsPreviews(tab, cluster) {
   await tab.expectText('retention.bytes=102400: currently 1 of 3 offsets')
 }
 
+// addDeadLetters creates a topic with the values, which a share group has sent to dlq.TOPIC.
+async function addDeadLetters(cluster, topic, group, values) {
+  cluster.troupe('', 'topic', 'create', topic, '--partitions', '1')
+  cluster.troupe('', 'topic', 'create', `dlq.${topic}`, '--partitions', '1', '--set', 'errors.deadletterqueue.group.enable=true')
+  cluster.troupe('', 'config', 'alter', 'group', group, '--set', `errors.deadletterqueue.topic.name=dlq.${topic}`, '--set', 'share.auto.offset.reset=earliest')
+  cluster.troupe('', 'produce', topic, ...values)
+  await cluster.awaitMetadata()
+  cluster.troupe('', 'consume', topic, '--share-group', group, '--num', '1')
+  for (const [offset, value] of values.entries()) {
+    const headers = Object.entries({ group, topic, partition: 0, offset })
+    cluster.troupe('', 'produce', `dlq.${topic}`, ...headers.flatMap(([name, text]) => ['--header', `__dlq.errors.${name}=${text}`]), value)
+  }
+}
+
 export async function partialRedrive(open, cluster) {
   const values = ['a', 'b', 'c', 'd']
-  cluster.troupe('', 'topic', 'create', 'chores', '--partitions', '1')
-  cluster.troupe('', 'topic', 'create', 'dlq.chores', '--partitions', '1', '--set', 'errors.deadletterqueue.group.enable=true')
-  cluster.troupe('', 'config', 'alter', 'group', 'helpers', '--set', 'errors.deadletterqueue.topic.name=dlq.chores', '--set', 'share.auto.offset.reset=earliest')
-  cluster.troupe('', 'produce', 'chores', ...values)
-  await cluster.awaitMetadata()
-  cluster.troupe('', 'consume', 'chores', '--share-group', 'helpers', '--num', '1')
-  for (const [offset, value] of values.entries()) {
-    const headers = Object.entries({ group: 'helpers', topic: 'chores', partition: 0, offset })
-    cluster.troupe('', 'produce', 'dlq.chores', ...headers.flatMap(([name, text]) => ['--header', `__dlq.errors.${name}=${text}`]), value)
-  }
+  await addDeadLetters(cluster, 'chores', 'helpers', values)
   const tab = await open(withoutScripts)
 
   await tab.go('/console/topics/dlq.chores/0/3/redrive')
@@ -148,4 +153,59 @@ export async function partialRedrive(open, cluster) {
   await tab.press('Redrive selected')
   await tab.expectText('1 record redriven', 'No records are pending')
   expectRecords(tab, cluster, 'chores', ...values, ...values)
+}
+
+// repeatedRedrive submits a list that includes redriven records from two tabs, and after going back.
+export async function repeatedRedrive(open, cluster) {
+  const values = ['a', 'b', 'c'], list = '/console/group/letters?name=runners&old=1'
+  await addDeadLetters(cluster, 'errands', 'runners', values)
+  const first = await open(withoutScripts), second = await open(withoutScripts)
+
+  await first.go(list)
+  await second.go(list)
+  await first.page.uncheck('[aria-label="redrive errands-0 at 2"]')
+  await first.press('Redrive selected')
+  await first.go('/console/group?name=redrive.runners')
+  await first.expectText('holds the progress of redrives')
+  await first.expectAbsent('troupe group delete')
+  await first.press('Delete')
+  await first.expectText('the next redrive repeats')
+
+  await second.press('Redrive selected')
+  await second.expectText('1 record redriven; 2 selected records already redriven')
+  await second.page.goBack()
+  if (await second.page.locator('[name=again]:checked').count()) second.reportFailure('a redriven row is selected')
+  expectRecords(second, cluster, 'errands', ...values, ...values)
+
+  await first.go(list)
+  await first.page.check('[aria-label="redrive errands-0 at 1"]')
+  await first.press('Redrive selected')
+  expectRecords(first, cluster, 'errands', ...values, ...values, 'b')
+
+  await first.press('Count or redrive all records')
+  await first.expectText('was interrupted')
+  if (await first.page.isChecked('[name=old]')) first.reportFailure('the filter of the list selects a repetition')
+}
+
+// completePlans uses a group that has committed only one of three partitions.
+export async function completePlans(open, cluster) {
+  cluster.troupe('', 'topic', 'create', 'sparse', '--partitions', '3')
+  cluster.troupe('', 'produce', 'sparse', '--partition', '0', 'a', 'b')
+  cluster.troupe('', 'group', 'reset', 'partial', '--to', '1', '--topic', 'sparse:0', '--yes')
+  cluster.troupe('', 'group', 'reset', 'finished', '--to', 'end', '--topic', 'sparse', '--yes')
+  await cluster.awaitMetadata()
+  const tab = await open(withoutScripts)
+
+  await tab.go('/console/topics/sparse/delete-records?to=newest')
+  await tab.expectText('partial (')
+  await tab.expectAbsent('finished')
+
+  await tab.go('/console/group/reset?name=partial')
+  await submit(tab, { to: 'offset', at: '1799556867' })
+  await tab.expectText('exceeds the log end offset 2', 'for a time, select timestamp')
+  await tab.expectAbsent('Reset 3 partitions')
+
+  await submit(tab, { to: 'time', at: '1h' })
+  await tab.press('Reset 3 partitions')
+  await tab.expectText('You have reset the offsets of 3 partitions', 'sparse-0 0 2 2', 'sparse-2 0 0 0')
 }

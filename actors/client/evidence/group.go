@@ -10,8 +10,17 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/client/adminclient"
 	"github.com/troupe-mq/troupe/actors/monitoring/diagnosis"
+	"github.com/troupe-mq/troupe/actors/sharepartition/deadletter"
 	"github.com/troupe-mq/troupe/protocol/lag"
 )
+
+// NewGroup returns the current observation of a described group, without its partitions.
+func NewGroup(g *adminclient.Group) diagnosis.Group {
+	return diagnosis.Group{
+		Name: g.Name, State: g.State, Members: len(g.Members), Time: time.Now(),
+		IsRedrive: g.Type != adminclient.ShareGroup && deadletter.IsRedriveGroupID(g.Name),
+	}
+}
 
 // GroupPartitions returns the partitions of g.Progress as input for LoadOffsets and SetLag.
 func GroupPartitions(g *adminclient.Group) (all []diagnosis.PartitionOffsets) {

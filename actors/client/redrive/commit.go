@@ -121,11 +121,9 @@ func (e *execution) ensureProgressCapacity(ctx context.Context, at Position) boo
 // commitOffsets commits the progress, even after cancellation, so that the next run does not write
 // duplicates.
 func (e *execution) commitOffsets(ctx context.Context) error {
-	if !e.tracksProgress || e.DryRun {
-		return nil
-	}
 	changes := e.complete.changesSince(e.committed, e.DeadLetterTopic)
-	if len(changes) == 0 {
+	if !e.tracksProgress || e.DryRun || len(changes) == 0 {
+		e.writtenAtCommit = e.out.Written
 		return nil
 	}
 

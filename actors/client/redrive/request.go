@@ -20,6 +20,9 @@ type Request struct {
 	// progress, so it continues if it cannot commit any. With To, it only copies records, which
 	// remain pending.
 	Repeat bool
+	// Again lists the offsets, by partition, of individual records to include even if they were
+	// redriven before.
+	Again map[int32][]int64
 
 	// TrustedTopics lists permitted source topics in addition to those where the group has offsets.
 	// Their copies are republished without comparing them with the source records.

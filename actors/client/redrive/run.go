@@ -45,9 +45,10 @@ type execution struct {
 	// runStart is the offset after the last record of the current span that remains pending. The
 	// records from there on are complete once the buffer is flushed.
 	runStart        int64
-	tracksProgress  bool  // false if the progress is unavailable or does not apply
-	writtenAtCommit int64 // Result.Written at the last commit
-	commitErr       error // the error of a periodic commit, which stops all further writes
+	tracksProgress  bool      // false if the progress is unavailable or does not apply
+	writtenAtCommit int64     // Result.Written at the last commit
+	committedAt     time.Time // of the last attempt to commit
+	commitErr       error     // the error of a periodic commit, which stops all further writes
 }
 
 // Run executes o. The result is valid even with an error, which reports a failure of the entire
@@ -71,6 +72,7 @@ func (c Client) Run(ctx context.Context, o Request, onProgress func(Result)) (Re
 	}
 
 	err := r.loadProgress(ctx)
+	r.committedAt = time.Now()
 	if r.lock != nil {
 		defer r.lock.Unlock(ctx)
 	}
@@ -112,7 +114,14 @@ func (e *execution) nextToProcess(partition int32, from int64) int64 {
 	if e.Repeat {
 		return from
 	}
-	return e.complete[partition].NextMissing(from)
+
+	next := e.complete[partition].NextMissing(from)
+	for _, offset := range e.Again[partition] {
+		if offset >= from {
+			next = min(next, offset)
+		}
+	}
+	return next
 }
 
 // processSpan processes s up to the first failure.
@@ -125,6 +134,9 @@ func (e *execution) processSpan(ctx context.Context, s Span) error {
 		at.Offset = next
 		if !more {
 			break
+		}
+		if e.isCommitDue() { // A search can pass many batches without a write.
+			e.flush(ctx, at)
 		}
 		if e.onProgress != nil && time.Since(lastReport) >= progressInterval {
 			lastReport = time.Now()

@@ -119,12 +119,23 @@ func (e *execution) flush(ctx context.Context, before Position) bool {
 
 	if len(buffered) > 0 && !e.probed[before.Partition] {
 		e.probed[before.Partition] = true
-	} else if e.out.Written-e.writtenAtCommit < recordsPerCommit {
+	} else if !e.isCommitDue() {
 		return true
 	}
 
+	e.committedAt = time.Now()
 	e.commitErr = e.commitOffsets(ctx)
 	return e.commitErr == nil
+}
+
+// commitInterval bounds the duplicates after the crash of a slow request.
+const commitInterval = time.Second
+
+// isCommitDue reports whether the records that were written since the last commit are too many or
+// too old.
+func (e *execution) isCommitDue() bool {
+	uncommitted := e.out.Written - e.writtenAtCommit
+	return uncommitted >= recordsPerCommit || (uncommitted > 0 && time.Since(e.committedAt) >= commitInterval)
 }
 
 // produceWithRetry writes the records and returns the first failure, or nil. It retries rejected

@@ -48,6 +48,7 @@ const (
 	RecordsDeleted  Code = "records-deleted"
 	RecordsAtRisk   Code = "records-at-risk"
 	CommitBeyondEnd Code = "commit-beyond-end"
+	RedriveProgress Code = "redrive-progress"
 )
 
 // Finding is one conclusion. Its text can contain client-supplied names, which the caller must escape.

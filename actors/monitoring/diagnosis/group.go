@@ -18,6 +18,7 @@ const Window = 15 * time.Second
 type Group struct {
 	Name       string
 	Share      bool // it is a share group
+	IsRedrive  bool // its offsets are the progress of a redrive
 	State      string
 	Members    int
 	Waiting    []string // members that have not completed the current rebalance, if known
@@ -104,9 +105,17 @@ func (g Group) observedFor() time.Duration {
 	return g.Time.Sub(g.History[0].Time).Truncate(time.Second)
 }
 
+// RedriveWarning states the effect of deleting the group of a redrive.
+const RedriveWarning = "without its offsets, the next redrive repeats all redriven records"
+
 // Diagnose returns the causes of the group's lag, or no findings if it has no lag. final is false if
 // further samples could change the result.
 func (g Group) Diagnose() (all []Finding, final bool) {
+	if g.IsRedrive {
+		return []Finding{note(RedriveProgress, "the group holds the progress of redrives, and needs no consumers").
+			withEvidence("its lag counts dead-letter records that were not redriven; %s", RedriveWarning)}, true
+	}
+
 	all, lagging := g.diagnoseLogs()
 	behind := slices.DeleteFunc(slices.Clone(lagging), g.isKeepingUp)
 	awaitsAssignment := len(g.Partitions) == 0 && g.isRebalancing()

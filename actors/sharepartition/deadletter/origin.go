@@ -52,7 +52,13 @@ const HeaderRedriven = "troupe.redriven.letter"
 
 // RedriveGroupID returns the consumer group whose committed offsets track a share group's redrive
 // progress.
-func RedriveGroupID(group string) string { return "redrive." + group }
+func RedriveGroupID(group string) string { return redriveGroupPrefix + group }
+
+// redriveGroupPrefix is also excluded by the lag alerts in deploy/observability.
+const redriveGroupPrefix = "redrive."
+
+// IsRedriveGroupID reports whether id is a result of RedriveGroupID.
+func IsRedriveGroupID(id string) bool { return strings.HasPrefix(id, redriveGroupPrefix) }
 
 // NewRedriveRecord builds the record to republish, from original if it is not nil and otherwise
 // from deadLetter.

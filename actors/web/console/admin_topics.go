@@ -9,6 +9,9 @@ import (
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/troupe-mq/troupe/actors/monitoring/diagnosis"
+	"github.com/troupe-mq/troupe/actors/sharepartition/deadletter"
 )
 
 func topicURL(name string) string { return Path + "topics/" + url.PathEscape(name) }
@@ -94,10 +97,14 @@ func deleteTopic(ctx context.Context, client *userClient, r *http.Request) (stri
 
 func deleteGroupForm(_ context.Context, _ *userClient, r *http.Request) (*adminForm, error) {
 	name := r.FormValue("name")
+	help := "This permanently deletes the group's committed offsets. Stop its consumers first."
+	if deadletter.IsRedriveGroupID(name) {
+		help = "This group holds the progress of redrives: " + diagnosis.RedriveWarning + "."
+	}
+
 	return &adminForm{
 		Title: "Delete group", Subject: name, Back: Path + "group?name=" + url.QueryEscape(name), Destructive: true,
-		Help:   "This permanently deletes the group's committed offsets. Stop its consumers first.",
-		Fields: []formField{confirmNameField},
+		Help: help, Fields: []formField{confirmNameField},
 	}, nil
 }
 

@@ -237,7 +237,9 @@ func (c *Console) redriveSelected(ctx context.Context, r *http.Request) (string,
 		return "", err
 	}
 
-	rows := r.PostForm["row"]
+	// Only the rows that the page showed as redriven may be repeated.
+	again := r.PostForm["again"]
+	rows := slices.Concat(r.PostForm["row"], again)
 	if view.DeadLetterTopic == "" || len(rows) == 0 || len(rows) > maxDeadLettersShown {
 		return "", badInput(fmt.Sprintf("select between 1 and %d records to redrive; got %d",
 			maxDeadLettersShown, len(rows)))
@@ -254,7 +256,10 @@ func (c *Console) redriveSelected(ctx context.Context, r *http.Request) (string,
 		DeadLetterTopic: view.DeadLetterTopic,
 		Spans:           pageSpans(selected, decodeCursor(view.Cursor), pageEnds),
 		Matches:         func(r *kgo.Record) bool { return selected[recordID{r.Partition, r.Offset}] },
-		Repeat:          view.IncludeRedriven,
+		Again:           map[int32][]int64{},
+	}
+	for id := range parseSelectedRows(again) {
+		request.Again[id.partition] = append(request.Again[id.partition], id.offset)
 	}
 
 	out, redriveErr := c.runRedriveSync(ctx, client, request)

@@ -24,7 +24,7 @@ func (c *Console) diagnoseGroup(
 		return nil, err
 	}
 
-	observed := diagnosis.Group{Name: g.Name, State: g.State, Members: len(g.Members), Time: time.Now()}
+	observed := evidence.NewGroup(&g.Group)
 	observed.Partitions = evidence.GroupPartitions(&g.Group)
 	evidence.SetLag(observed.Partitions, g.Partitions)
 	for _, p := range observed.Partitions {

@@ -105,7 +105,7 @@ func sampleGroup(
 		return diagnosis.Group{}, nil, err
 	}
 
-	g := diagnosis.Group{Name: name, State: d.State, Members: len(d.Members), Time: time.Now()}
+	g := evidence.NewGroup(d)
 	g.Share = d.Type == adminclient.ShareGroup
 	for _, m := range d.Members {
 		if m.Epoch != nil && *m.Epoch < *d.AssignmentEpoch {

@@ -14,6 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/troupe-mq/troupe/actors/client/adminclient"
+	"github.com/troupe-mq/troupe/actors/monitoring/diagnosis"
+	"github.com/troupe-mq/troupe/actors/sharepartition/deadletter"
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
 	"github.com/troupe-mq/troupe/cmd/troupe/cli/records"
 )
@@ -256,6 +258,9 @@ func deleteCommand(t *cli.Tool) *cobra.Command {
 					action := cli.IfElse(len(g.Members) == 0, "would be deleted",
 						"would be rejected, has members: "+strings.Join(MemberLabels(g.Members...), ", "))
 					all = append(all, cli.NewResult(g.Name, action, g.Err, ""))
+					if deadletter.IsRedriveGroupID(g.Name) {
+						s.Notef("warning: %s: %s", cli.Sanitize(g.Name), diagnosis.RedriveWarning)
+					}
 				}
 				return errors.Join(s.PrintResults(all), a.FinishPlan())
 			}

@@ -40,9 +40,9 @@ func RedriveCommand(t *cli.Tool, complete cobra.CompletionFunc) *cobra.Command {
 		Long: `Republish a share group's dead-letter records to their source topics. All consumers of those topics receive the records
 again, not only this group. Without --yes, only count the records.
 
-By default, the command resumes from offsets committed under the group redrive.GROUP, so it does not repeat records.
-A rejected record blocks the rest of its partition until you fix the cause. With --offset, --partition, --num or --grep,
-it republishes the selected records even if they were redriven before.
+By default, the command resumes from offsets committed under the group redrive.GROUP, so it repeats only the last
+records of an interrupted run. A rejected record blocks the rest of its partition until you fix the cause.
+With --offset, --partition, --num or --grep, it republishes the selected records even if they were redriven before.
 
 Each republished record has the header ` + deadletter.HeaderRedriven + `, which identifies its dead-letter record.
 
@@ -155,6 +155,10 @@ func (r *redriver) execute(ctx context.Context, reader *rangeReader) error {
 	for _, from := range reader.next.Sorted() {
 		stop, _ := reader.stop.Lookup(from.Topic, from.Partition)
 		order.Spans = append(order.Spans, redrive.Span{Partition: from.Partition, From: from.At, Upto: stop.At})
+	}
+
+	if order.Repeat {
+		r.Notef("the selection includes records that were redriven before")
 	}
 
 	out, err := redrive.Client{Kafka: r.Client, Timeout: r.Tool.Timeout}.Run(ctx, order, nil)
