@@ -98,7 +98,8 @@ func checkMatchingCapacity(image *metadata.Image, id metadata.NodeID) *protocol.
 	maps.DeleteFunc(matching.Nodes, func(n metadata.NodeID, _ *metadata.Node) bool { return image.IsUnmatched(n) })
 	if matching.CheckCapacityWithout(id) != nil {
 		return protocol.Errorf(kerr.InvalidReplicationFactor, "cannot decommission node %d: its replicas need a new "+
-			"node whose cluster-wide settings match no member; correct the differences in troupe cluster status", id)
+			"node whose cluster-wide settings match no member; correct the differences in troupe cluster status; %s",
+			id, metadata.DynamicDefaultRemedy)
 	}
 	return nil
 }
@@ -119,9 +120,7 @@ func CheckDecommission(image *metadata.Image, isLive func(metadata.NodeID) bool,
 		return nil // A repeated request changes nothing.
 	}
 
-	// Removing an unmatched node only restores the values that applied before it joined.
-	ending := image.SettingsEndingWith(id, image.NodesRemainingWithout(id))
-	if len(ending) > 0 && !image.IsUnmatched(id) {
+	if ending := image.SettingsEndingWith(id, image.NodesRemainingWithout(id)); len(ending) > 0 {
 		return protocol.Errorf(kerr.InvalidRequest, "cannot decommission node %d: only its value of %s protects the "+
 			"data; first restart a remaining node with that value, or node %[1]d with the value of the other nodes",
 			id, ending[0].Name)

@@ -123,11 +123,23 @@ func (f *fakeCluster) configure(t *testing.T, settings map[string]string) {
 
 func (f *fakeCluster) register(t *testing.T, id metadata.NodeID) {
 	t.Helper()
-	f.mustSubmit(t, metadata.Command{
-		RegisterNode: &metadata.RegisterNode{
-			Node: metadata.Node{ID: id, Incarnation: uint64(id), Features: metadata.Features},
-		},
-	})
+	f.restartWith(t, id, "")
+}
+
+// restartWith registers a node with the given startup settings, and returns its configuration. It
+// does not change f.local.
+func (f *fakeCluster) restartWith(t *testing.T, id metadata.NodeID, settings string) metadata.LocalConfig {
+	t.Helper()
+	static, err := configdef.ParseBroker(parsePairs("", settings))
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	local := metadata.LocalConfig{Node: id, Static: static}
+	f.mustSubmit(t, metadata.Command{RegisterNode: &metadata.RegisterNode{Node: metadata.Node{
+		ID: id, Incarnation: uint64(id), Features: metadata.Features, Settings: local.ClusterSettings(),
+	}}})
+	return local
 }
 
 // addReadOnlyReplica adds a read-only replica of t-0 on node 4 and returns the updated partition.

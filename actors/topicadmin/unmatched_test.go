@@ -9,21 +9,11 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// registerPartitionDefault registers a node whose only known setting is num.partitions.
-func (f *fakeCluster) registerPartitionDefault(t *testing.T, id metadata.NodeID, partitions string) {
-	t.Helper()
-	f.mustSubmit(t, metadata.Command{RegisterNode: &metadata.RegisterNode{Node: metadata.Node{
-		ID: id, Incarnation: uint64(id), Features: metadata.Features,
-		Settings: map[string]string{"num.partitions": partitions},
-	}}})
-}
-
 func TestUnmatchedNodeReceivesNoReplicas(t *testing.T) {
 	c := newFakeCluster(t, 3)
-	c.registerPartitionDefault(t, 1, "1")
-	c.registerPartitionDefault(t, 4, "2")
+	c.restartWith(t, 4, "min.insync.replicas=2")
 	nodes := []metadata.NodeID{1, 2, 4}
-	const reason = "cluster-wide settings"
+	const reason = "troupe config alter broker all --set"
 
 	topic := NewTopic{Name: "u", Partitions: 1, Replicas: 3, Placement: [][]metadata.NodeID{nodes}}
 	assertKafkaError(t, "new topic", topic.Plan(c), kerr.InvalidReplicaAssignment, reason)

@@ -79,7 +79,7 @@ func buildBrokerSettings() []Setting {
 		readOnly(intSetting("max.request.partition.size.limit", "2000", "", 1,
 			"Maximum number of partitions in a DescribeTopicPartitions response.")),
 		readOnly(intSetting("node.id", "-1", "", -1, "Unique ID of this node.")),
-		readOnly(clusterWide(intSetting("num.partitions", "1", "", 1,
+		readOnly(advisory(intSetting("num.partitions", "1", "", 1,
 			"Number of partitions of topics created without an explicit value."))),
 		readOnly(intSetting("offset.metadata.max.bytes", "4096", "", 0,
 			"Maximum size of the metadata in an offset commit, in bytes.")),

@@ -92,3 +92,12 @@ func ChangeAttrs(changes []Change) []any {
 	}
 	return []any{"settings", strings.Join(settings, ","), "previous", strings.Join(previous, ",")}
 }
+
+// FormatPairs returns the values as a sorted list of name=value for a message.
+func FormatPairs(values map[string]string) string {
+	var pairs []string
+	for _, name := range slices.Sorted(maps.Keys(values)) {
+		pairs = append(pairs, name+"="+values[name])
+	}
+	return strings.Join(pairs, ", ")
+}

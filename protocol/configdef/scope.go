@@ -21,11 +21,17 @@ const (
 	PerNode Scope = iota
 	// ClusterWide settings are registered and compared, but each node applies its own value.
 	ClusterWide
-	// ClusterLongest settings are limits on data. The largest value of all nodes applies.
+	// ClusterAdvisory settings are like ClusterWide settings, but cannot delete, reject or expose data.
+	// A new node therefore receives replicas even if its value differs.
+	ClusterAdvisory
+	// ClusterLongest settings are limits on data. The largest value of all members applies.
 	ClusterLongest
-	// ClusterUnanimous settings permit deletions. Only what all nodes permit applies.
+	// ClusterUnanimous settings permit deletions. Only what all members permit applies.
 	ClusterUnanimous
 )
+
+// IsCombined reports whether all nodes apply one value, which is derived from those of the members.
+func (s Scope) IsCombined() bool { return s == ClusterLongest || s == ClusterUnanimous }
 
 func withScope(scope Scope, s Setting) Setting {
 	s.Scope = scope
@@ -33,6 +39,7 @@ func withScope(scope Scope, s Setting) Setting {
 }
 
 func clusterWide(s Setting) Setting { return withScope(ClusterWide, s) }
+func advisory(s Setting) Setting    { return withScope(ClusterAdvisory, s) }
 func longest(s Setting) Setting     { return withScope(ClusterLongest, s) }
 func unanimous(s Setting) Setting   { return withScope(ClusterUnanimous, s) }
 

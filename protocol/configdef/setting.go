@@ -28,6 +28,8 @@ type Setting struct {
 	Copy CopyPolicy
 	// Scope determines whether nodes may differ in a broker setting or a topic setting's default.
 	Scope Scope
+	// Loss states how a change of a topic setting or of its default can delete records.
+	Loss Loss
 
 	// visibility optionally replaces the default for the type. See Setting.Visibility.
 	visibility Visibility

@@ -15,37 +15,18 @@ import (
 
 const maxLong = math.MaxInt64
 
-// DeletionProtection is the topic setting that rejects the deletion of a topic and of its records.
-const DeletionProtection = "troupe.deletion.protection"
-
-// DeletionProtectedError returns the rejection of a deletion from a topic with DeletionProtection.
-func DeletionProtectedError(topic string) *protocol.Error {
-	return protocol.Errorf(kerr.PolicyViolation, "topic %s and its records are protected from deletion: to remove "+
-		"the protection, run `troupe topic alter %[1]s --unset %s --yes`", topic, DeletionProtection)
-}
-
-// deletionProtectionSetting defines DeletionProtection. No tool copies it to another cluster, where
-// an unprotected source would remove a local protection, and Kafka would reject the topic: a mirror
-// omits it, and MirrorMaker 2 skips read-only settings.
-func deletionProtectionSetting() Setting {
-	s := restorable(boolSetting(DeletionProtection, "false", "",
-		"Whether to reject requests and changes of settings that delete the topic or its records. The existing "+
-			"retention and compaction continue. Requires troupe.version 2. Troupe only."))
-	s.ReadOnly = true
-	return s
-}
-
 // TopicSettings lists Kafka 4's topic settings and Troupe's extensions, sorted by name.
 var TopicSettings = []Setting{
 	withCopyPolicy(RestoreEffective, MirrorAlways,
-		unanimous(public(enumListSetting("cleanup.policy", "delete", "log.cleanup.policy",
+		withLoss(LossByPolicy, unanimous(public(enumListSetting(CleanupPolicy, "delete", "log.cleanup.policy",
 			"Cleanup policy: delete removes records by age or size, and compact retains the "+
-				"latest record per key. Both can be specified.", "delete", "compact", "")))),
+				"latest record per key. Both can be specified.", "delete", "compact", ""))))),
 	portable(Setting{
 		Name:     "compression.gzip.level",
 		Type:     kmsg.ConfigTypeInt,
 		Default:  "-1",
 		Broker:   "compression.gzip.level",
+		Scope:    ClusterAdvisory,
 		Doc:      "Level for recompressing batches with compression.type=gzip: 1 to 9, or -1 for the default.",
 		validate: oneOf("-1", "1", "2", "3", "4", "5", "6", "7", "8", "9"),
 	}),
@@ -54,24 +35,26 @@ var TopicSettings = []Setting{
 		Type:    kmsg.ConfigTypeInt,
 		Default: "9",
 		Broker:  "compression.lz4.level",
+		Scope:   ClusterAdvisory,
 		Doc: "Level for recompressing batches with compression.type=lz4. As in Kafka, 9 selects the fast " +
 			"compressor. All other levels select the same high compression mode.",
 		validate: inRange(1, 17),
 	}),
-	portable(public(enumSetting("compression.type", "producer", "compression.type",
+	portable(advisory(public(enumSetting("compression.type", "producer", "compression.type",
 		"Compression codec of stored batches. The value producer retains the codec chosen by the producer.",
-		"uncompressed", "zstd", "lz4", "snappy", "gzip", "producer"))),
+		"uncompressed", "zstd", "lz4", "snappy", "gzip", "producer")))),
 	portable(Setting{
 		Name:    "compression.zstd.level",
 		Type:    kmsg.ConfigTypeInt,
 		Default: "3",
 		Broker:  "compression.zstd.level",
+		Scope:   ClusterAdvisory,
 		Doc: "Level for recompressing batches with compression.type=zstd. The encoder has four modes: below 3, " +
 			"3 to 5, 6 to 9, and 10 or above.",
 		validate: inRange(-131072, 22),
 	}),
 	withCopyPolicy(RestoreEffective, MirrorIfDifferent,
-		longest(longSetting("delete.retention.ms", "86400000", "log.cleaner.delete.retention.ms", 0, maxLong,
+		compactionLimit(longSetting("delete.retention.ms", "86400000", "log.cleaner.delete.retention.ms", 0, maxLong,
 			"Retention time of a tombstone after its first log compaction, in milliseconds."))),
 	portable(boolSetting("errors.deadletterqueue.group.enable", "false", "",
 		"Whether share groups can use this topic as a dead-letter queue.")),
@@ -123,7 +106,7 @@ var TopicSettings = []Setting{
 		validate: validateRatio,
 	}),
 	withCopyPolicy(RestoreEffective, MirrorIfDifferent,
-		longest(longSetting("min.compaction.lag.ms", "0", "log.cleaner.min.compaction.lag.ms", 0, maxLong,
+		compactionLimit(longSetting("min.compaction.lag.ms", "0", "log.cleaner.min.compaction.lag.ms", 0, maxLong,
 			"Minimum time in milliseconds that a record in a compacted topic remains uncompacted."))),
 	restorable(intSetting("min.insync.replicas", "1", "min.insync.replicas", 1,
 		"Minimum number of replicas that must be in sync and fsync a write with acks=all, capped at the "+
@@ -140,14 +123,14 @@ var TopicSettings = []Setting{
 	restorable(boolSetting("remote.log.delete.on.disable", "false", "",
 		"Whether to delete the remote records when remote.storage.enable is false. Required to disable tiering.")),
 	withCopyPolicy(RestoreOverride, MirrorIfTiered,
-		boolSetting("remote.storage.enable", "false", "",
-			"Whether the topic moves records to the object store. Compacted topics cannot be tiered.")),
+		withLoss(LossIfDisabled, boolSetting("remote.storage.enable", "false", "",
+			"Whether the topic moves records to the object store. Compacted topics cannot be tiered."))),
 	withCopyPolicy(RestoreEffective, MirrorAlways,
-		longest(longSetting("retention.bytes", "-1", "log.retention.bytes", -1, maxLong,
+		retentionLimit(longSetting("retention.bytes", "-1", "log.retention.bytes", -1, maxLong,
 			"Size-based retention per partition, in bytes. The oldest records are deleted while "+
 				"at least this many bytes remain. -1 is unlimited."))),
 	withCopyPolicy(RestoreEffective, MirrorAlways,
-		longest(longSetting("retention.ms", "604800000", "log.retention.ms", -1, maxLong,
+		retentionLimit(longSetting("retention.ms", "604800000", "log.retention.ms", -1, maxLong,
 			"Record retention time in milliseconds. -1 is unlimited."))),
 	portable(longest(intSetting("segment.bytes", "1073741824", "log.segment.bytes", 14,
 		"Size in bytes at which the active segment becomes eligible for log compaction or upload. "+

@@ -6,18 +6,18 @@ import (
 	"slices"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
-
-	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/protocol/configdef"
 )
 
 // Each node reads the cluster-wide settings from its own file, so they differ during a rolling
 // change and after a mistake. Nodes therefore register their values, and everything in this file is
 // derived from the registrations (ADR 25). A stopped node counts until it is removed, because its
-// value may be the intended one.
+// value may be the intended one. A newcomer does not count; see newcomers.go.
 //
-// No result of a command may depend on this file, because earlier builds ignore the values.
+// No result of a command may depend on this file, because the values in effect can differ between
+// nodes and between builds.
+
+const defaultCleanupPolicy = "log.cleanup.policy"
 
 // ClusterSettings returns the node's value for Node.Settings.
 func (l LocalConfig) ClusterSettings() map[string]string {
@@ -33,16 +33,19 @@ func (l LocalConfig) startupValue(s *configdef.Setting) configdef.Value {
 	return l.resolve(&Image{}, s)
 }
 
-// combineSettings returns the values that replace the local node's startup values, because another
-// node would delete less. It returns nil if there are none.
+// combineSettings returns the members' values that replace the local node's startup values. It
+// returns nil if there are none.
 func (i *Image) combineSettings() (combined configdef.Values) {
 	for _, s := range configdef.ClusterSettings {
-		if s.Scope == configdef.ClusterWide {
+		if !s.Scope.IsCombined() {
 			continue
 		}
 
 		own := i.local.startupValue(s)
 		value := i.combineSetting(s, own)
+		if registered, ok := i.registeredValue(s); ok && i.isNewcomer(i.local.Node) {
+			value = registered
+		}
 		if value.ComparableText() == own.ComparableText() {
 			continue
 		}
@@ -58,9 +61,9 @@ func (i *Image) combineSettings() (combined configdef.Values) {
 	return combined
 }
 
-// combineSetting returns a value of s that deletes only what value and all registered values do.
+// combineSetting returns a value of s that deletes only what value and all members' values do.
 func (i *Image) combineSetting(s *configdef.Setting, value configdef.Value) configdef.Value {
-	for _, n := range i.Nodes {
+	for _, n := range i.members() {
 		switch other, known := s.Stored(n.Settings); {
 		case !known:
 		case s.Scope == configdef.ClusterLongest:
@@ -70,6 +73,21 @@ func (i *Image) combineSetting(s *configdef.Setting, value configdef.Value) conf
 		}
 	}
 	return value
+}
+
+// doHalfOfMembersCompact reports whether at least half of the members have registered a cleanup
+// policy that compacts. The combined policy compacts only if all do.
+func (i *Image) doHalfOfMembersCompact() bool {
+	var known, compacting int
+	for _, n := range i.members() {
+		if policy, ok := n.Settings[defaultCleanupPolicy]; ok {
+			known++
+			if slices.Contains(configdef.List(policy), "compact") {
+				compacting++
+			}
+		}
+	}
+	return compacting > 0 && 2*compacting >= known
 }
 
 // inUnit converts a limit in milliseconds to a 32-bit setting in a larger unit, rounding up.
@@ -148,6 +166,8 @@ type SettingDifference struct {
 	Synonyms []string
 	// Nodes contains the sorted nodes by value. It omits those whose value is unknown.
 	Nodes map[string][]NodeID
+	// IsOverridden is set if a dynamic default replaces all these values.
+	IsOverridden bool
 }
 
 // SettingDifferences returns the differences between the registered nodes, sorted by name. The
@@ -167,6 +187,7 @@ func (i *Image) compareSettings() (all []SettingDifference) {
 			continue
 		}
 
+		_, d.IsOverridden = s.Stored(i.NodeConfigs[DefaultNode])
 		for _, synonym := range legacyTimeSettings[s.Name] {
 			d.Synonyms = append(d.Synonyms, synonym.name)
 		}
@@ -203,14 +224,13 @@ func (i *Image) SettingsEndingWith(n NodeID, registrations map[NodeID]*Node) (en
 	for _, d := range i.differences {
 		s := d.Setting
 		own, isKnown := s.Stored(i.Nodes[n].Settings)
-		_, isOverridden := i.NodeConfigs[DefaultNode][s.Name]
 		switch {
-		case !isKnown, isOverridden:
+		case !isKnown, d.IsOverridden:
 		case s.Name == configdef.AuthorizerClass:
 			if i.sharesAuthorizer(n) && !slices.ContainsFunc(remaining, without.sharesAuthorizer) {
 				ending = append(ending, EndingSetting{Name: s.Name, Value: own.Text()})
 			}
-		case s.Scope != configdef.ClusterWide:
+		case s.Scope.IsCombined() && !i.isNewcomer(n):
 			value := without.combineSetting(s, own).ComparableText()
 			if next, ok := without.registeredValue(s); ok && next.ComparableText() != value {
 				ending = append(ending, EndingSetting{Name: s.Name, Value: value, Next: next.ComparableText()})
@@ -220,75 +240,12 @@ func (i *Image) SettingsEndingWith(n NodeID, registrations map[NodeID]*Node) (en
 	return ending
 }
 
-// registeredValue combines the registered values of s. It returns false if all are unknown.
+// registeredValue combines the members' values of s. It returns false if all are unknown.
 func (i *Image) registeredValue(s *configdef.Setting) (configdef.Value, bool) {
-	for _, n := range i.Nodes {
+	for _, n := range i.members() {
 		if value, known := s.Stored(n.Settings); known {
 			return i.combineSetting(s, value), true
 		}
 	}
 	return configdef.Value{}, false
-}
-
-// IsUnmatched reports whether n is a new node whose cluster-wide settings match those of no member.
-// Such a node must receive no partition replicas. Members whose settings are unknown are ignored.
-func (i *Image) IsUnmatched(n NodeID) bool {
-	node := i.Nodes[n]
-	if len(i.differences) == 0 || node == nil || node.Settings == nil {
-		return false
-	}
-
-	// If n is established itself, it is its own match.
-	differsFromMember := false
-	for id, other := range i.Nodes {
-		if other.Settings == nil || !i.isEstablished(id) {
-			continue
-		}
-		if i.haveSameSettings(node, other) {
-			return false
-		}
-		differsFromMember = true
-	}
-	return differsFromMember
-}
-
-// CheckSettingsMatch returns an error if a manual assignment includes a node that IsUnmatched.
-func (i *Image) CheckSettingsMatch(placement ...[]NodeID) *protocol.Error {
-	nodes := slices.Concat(placement...)
-	slices.Sort(nodes)
-	for _, n := range slices.Compact(nodes) {
-		if i.IsUnmatched(n) {
-			return protocol.Errorf(kerr.InvalidReplicaAssignment, "node %d cannot accept replicas until its "+
-				"cluster-wide settings match those of a member: correct the differences in troupe cluster status", n)
-		}
-	}
-	return nil
-}
-
-// haveSameSettings reports whether the settings that both nodes have registered are equal.
-func (i *Image) haveSameSettings(a, b *Node) bool {
-	return !slices.ContainsFunc(i.differences, func(d SettingDifference) bool {
-		textA, isKnownA := a.Settings[d.Setting.Name]
-		textB, isKnownB := b.Settings[d.Setting.Name]
-		return isKnownA && isKnownB && textA != textB
-	})
-}
-
-// isEstablished reports whether n has bootstrapped the cluster or is assigned a partition replica.
-// Lost replicas count, so a replacement is established from its first start.
-func (i *Image) isEstablished(n NodeID) bool {
-	isOnNode := func(r Replica) bool { return r.Node == n }
-	hasBootstrapped := func(r Replica) bool { return isOnNode(r) && r.Bootstrap }
-	if i.Meta != nil && slices.ContainsFunc(i.Meta.Replicas, hasBootstrapped) {
-		return true
-	}
-
-	for _, t := range i.Topics {
-		for _, p := range t.Partitions {
-			if slices.ContainsFunc(p.Replicas, isOnNode) || slices.ContainsFunc(p.Leaving, isOnNode) {
-				return true
-			}
-		}
-	}
-	return false
 }

@@ -56,8 +56,8 @@ func TestClusterSettingsLongestRetentionApplies(t *testing.T) {
 	expect("dynamic default", 5)
 	h.mustApply(Command{AlterConfigs: &AlterConfigs{Node: new(DefaultNode), Replace: true}})
 
-	h.mustApply(registerCommand(2, initialIncarnation(2)))
-	expect("rollback of that node", week)
+	h.restartWith(2, nil)
+	expect("correction of that node", week)
 
 	h.restartWith(3, unlimited)
 	h.mustApply(Command{ReplaceNode: &ReplaceNode{Node: 3}})
@@ -146,36 +146,6 @@ func TestAuthorizerIsDisabledOnlyIfAllNodesAreKnown(t *testing.T) {
 	}
 }
 
-func TestUnmatchedNodes(t *testing.T) {
-	longer := map[string]string{"log.retention.ms": "-1"}
-	h := newFixture(t, 3)
-	expect := func(step string, n NodeID, want bool) {
-		t.Helper()
-		if got := h.m.Image().IsUnmatched(n); got != want {
-			t.Errorf("%s: IsUnmatched(%d) = %t, want %t", step, n, got, want)
-		}
-	}
-
-	h.restartWith(4, longer)
-	h.restartWith(5, nil)
-	expect("unknown members", 4, false)
-
-	h.restartWith(1, nil)
-	h.restartWith(5, longer)
-	expect("only a new node matches", 4, true)
-	expect("member", 1, false)
-
-	// An earlier build accepts this command, so the state machine must accept it too.
-	h.mustApply(Command{CreateTopic: &CreateTopic{Name: "old", ID: TopicID{9}, Placement: [][]NodeID{{5}}}})
-	expect("a node with replicas matches", 4, false)
-
-	h.mustApply(Command{ReplaceNode: &ReplaceNode{Node: 2}})
-	replacement := registerCommand(2, 222)
-	replacement.RegisterNode.Node.Settings = localWith(t, 2, map[string]string{"num.partitions": "9"}).ClusterSettings()
-	h.mustApply(replacement)
-	expect("replacement", 2, false)
-}
-
 func TestUnmatchedNodeDoesNotShareAuthorizer(t *testing.T) {
 	secured := map[string]string{configdef.AuthorizerClass: configdef.StandardAuthorizer}
 	h := newFixture(t, 3)
@@ -224,6 +194,7 @@ func TestSettingsEndingWithNode(t *testing.T) {
 	expect("two protective nodes", 3)
 
 	h.mustApply(Command{DrainNode: &DrainNode{Node: 2}})
+	retention.Next = "5" // Node 4 is not a member.
 	expect("the second one is draining", 3, authorizer, retention)
 
 	dynamic := &AlterConfigs{Node: new(DefaultNode), Set: map[string]*string{"log.retention.ms": new("5")}}

@@ -103,6 +103,8 @@ type Image struct {
 	combined       configdef.Values    // see CombinedSetting
 	peerAuthorizer configdef.Values    // see PeerAuthorizer
 	differences    []SettingDifference // see SettingDifferences
+	newcomers      []NodeID            // see findNewcomers
+	halfCompact    bool                // see doHalfOfMembersCompact
 
 	nodeValues  parsedConfigs[NodeID] // parsed NodeConfigs
 	groupValues parsedConfigs[string] // parsed GroupConfigs

@@ -91,6 +91,11 @@ func (m *Machine) Apply(index, _ uint64, data []byte) (any, error) {
 		result = Result{Index: index, Err: rejection}
 	}
 
+	// A settings change moves no replica, and a request can contain thousands of them.
+	if c.AlterConfigs == nil {
+		next.updateNewcomers()
+	}
+
 	// The update was validated against the registrations, which need not describe this build, for
 	// example after a downgrade.
 	if next.LevelsAt != m.image.LevelsAt {

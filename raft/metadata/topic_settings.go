@@ -21,6 +21,7 @@ type TopicSettings struct {
 	Codec           int8  // codec of stored batches; -1 retains the producer's
 	CodecLevel      int   // Kafka compression level for Codec; 0 if the codec has no levels
 	DeadLetters     bool  // share groups may write dead-letter records to the topic
+	RequireKeys     bool  // records without a key are rejected, because compaction would delete them
 	Policy          partition.Policy
 	Tier            partition.TierPolicy
 	Schemas         SchemaPolicy
@@ -139,16 +140,24 @@ func (l LocalConfig) maxBatchBytes() int64 {
 // ExplicitSetting returns a broker setting's dynamic per-node, dynamic cluster-wide, combined or
 // static value, in that order of precedence. It returns false if none is set.
 func (l LocalConfig) ExplicitSetting(i *Image, name string) (configdef.Value, bool) {
-	for _, node := range [...]NodeID{l.Node, DefaultNode} {
-		if v, ok := getParsed(i.nodeValues, node, configdef.Broker, i.NodeConfigs)[name]; ok {
-			return v, true
-		}
+	if v, ok := l.dynamicSetting(i, name); ok {
+		return v, true
 	}
 	if v, ok := i.CombinedSetting(name); ok {
 		return v, true
 	}
 	v, ok := l.Static[name]
 	return v, ok
+}
+
+// dynamicSetting returns a broker setting's dynamic per-node or cluster-wide value.
+func (l LocalConfig) dynamicSetting(i *Image, name string) (configdef.Value, bool) {
+	for _, node := range [...]NodeID{l.Node, DefaultNode} {
+		if v, ok := getParsed(i.nodeValues, node, configdef.Broker, i.NodeConfigs)[name]; ok {
+			return v, true
+		}
+	}
+	return configdef.Value{}, false
 }
 
 // Setting returns a broker setting's effective value.
@@ -205,6 +214,11 @@ func (l LocalConfig) topicSettings(i *Image, t *Topic) *TopicSettings {
 	value := func(name string) configdef.Value { return l.TopicSetting(i, t, name) }
 	s := newTopicSettings(value, l.maxBatchBytes())
 
+	// While the members' policies differ, nothing is compacted, but it may be once they agree.
+	_, hasOwnPolicy := t.Configs[configdef.CleanupPolicy]
+	_, hasDynamicPolicy := l.dynamicSetting(i, defaultCleanupPolicy)
+	s.RequireKeys = s.Policy.Compact || (i.halfCompact && !hasOwnPolicy && !hasDynamicPolicy)
+
 	if t.Internal {
 		s.Policy.SegmentBytes = min(s.Policy.SegmentBytes, maxInternalSegmentBytes)
 	}
@@ -245,11 +259,14 @@ func (i *Image) WithConfigs(t *Topic, configs map[string]string) *Topic {
 	return &changed
 }
 
-// resolveAllSettings recomputes all effective settings after a change of the broker configs or of
-// the registered settings. Unaffected topics retain their pointer identity.
+// resolveAllSettings recomputes all effective settings after a change of the broker configs, the
+// registered settings or the newcomers. Unaffected topics retain their pointer identity.
 func (i *Image) resolveAllSettings() {
-	i.combined = i.combineSettings()    // The topic settings below depend on it.
-	i.differences = i.compareSettings() // The authorizer depends on it.
+	// Each step can depend on the results of the earlier steps.
+	i.differences = i.compareSettings()
+	i.newcomers = i.findNewcomers()
+	i.combined = i.combineSettings()
+	i.halfCompact = i.doHalfOfMembersCompact()
 	i.peerAuthorizer = i.combineAuthorizers()
 	i.broker = i.local.brokerSettings(i)
 	i.defaults = i.local.topicSettings(i, &Topic{})

@@ -129,6 +129,7 @@ func TestTopicSettingsParsing(t *testing.T) {
 		AfterMS:         6,
 		Codec:           4,
 		CodecLevel:      3,
+		RequireKeys:     true,
 	}
 	want.Tier.LocalMS, want.Tier.LocalBytes, want.Tier.LagBytes = got.Policy.RetentionMS, -1, -1
 	want.Tier.SegmentMS = got.Policy.SegmentMS

@@ -118,7 +118,7 @@ func (bv *batchValidator) recordConstraints() batch.VerifyOptions {
 	constraints := batch.VerifyOptions{
 		Inspector:            bv.inspector,
 		Headers:              bv.headers,
-		RequireKey:           bv.settings.Policy.Compact,
+		RequireKey:           bv.settings.RequireKeys,
 		MinTimestamp:         math.MinInt64,
 		MaxTimestamp:         math.MaxInt64,
 		MaxDecompressedBytes: min(decompressionLimit, batch.MaxDecompressed),

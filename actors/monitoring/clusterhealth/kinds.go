@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/troupe-mq/troupe/actors/monitoring/diagnosis"
+	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
 // Kind classifies a Problem. The values are a public interface, and are sent between nodes.
@@ -249,7 +250,8 @@ var kinds = []kindInfo{
 		harmless: true,
 		cause:    "nodes were started with different values of cluster-wide settings",
 		remedy: "finish the rolling restart, or correct the configuration of the listed nodes and restart them; " +
-			"before you decommission a node that will not return, give the other nodes its values that must still apply",
+			metadata.DynamicDefaultRemedy + "; before you decommission a node that will not return, give the " +
+			"other nodes its values that must still apply",
 	},
 	{
 		kind: PoolNearlyFull, severity: Warning, label: "resource pool nearly full",

@@ -20,16 +20,15 @@ func assessSettings(image *metadata.Image) (problems []Problem) {
 		}
 		reason += " differs: " + describeValues(d)
 
-		_, isOverridden := image.NodeConfigs[metadata.DefaultNode][d.Setting.Name]
 		switch {
-		case isOverridden:
+		case d.IsOverridden:
 			reason += "; the dynamic default applies"
 		case d.Setting.Name == configdef.AuthorizerClass:
 			reason += "; a node that starts without it enforces the ACLs while a member has it"
 		case d.Setting.Scope == configdef.ClusterLongest:
-			reason += "; the largest limit applies"
+			reason += "; among the members, the largest limit applies"
 		case d.Setting.Scope == configdef.ClusterUnanimous:
-			reason += "; only what all nodes permit is deleted"
+			reason += "; only what all members permit is deleted"
 		}
 		problems = append(problems, Problem{Kind: SettingsDiffer, Node: -1, Reason: reason})
 	}

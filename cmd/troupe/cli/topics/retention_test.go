@@ -19,7 +19,7 @@ func TestCanDeleteRecords(t *testing.T) {
 		{"remote.storage.enable=TRUE", "true", false}, {"local.retention.ms=1", "2", false},
 		{"delete.retention.ms=1", "2", true}, {"log.cleaner.min.compaction.lag.ms=1", "2", true},
 		{"min.compaction.lag.ms=1", "0", false},
-		{"max.compaction.lag.ms=1", "2", true}, {"log.cleaner.max.compaction.lag.ms=3", "2", false},
+		{"max.compaction.lag.ms=1", "2", false}, {"segment.ms=1", "2", false}, // They only hasten the policy.
 	} {
 		changes, err := ParseConfigChanges([]string{test.change}, nil)
 		if err != nil || adminclient.CanDeleteRecords(changes[0], test.current) != test.want {

@@ -99,9 +99,10 @@ func writeClusterSettings(b *strings.Builder) {
 		scope  configdef.Scope
 		effect string
 	}{
-		{configdef.ClusterLongest, "The largest limit applies"},
-		{configdef.ClusterUnanimous, "Only what all nodes permit applies"},
+		{configdef.ClusterLongest, "The largest limit of the members applies"},
+		{configdef.ClusterUnanimous, "Only what all members permit applies"},
 		{configdef.ClusterWide, "Each node applies its own value, except for a missing authorizer"},
+		{configdef.ClusterAdvisory, "Each node applies its own value, and a new node still receives replicas"},
 	} {
 		var names []string
 		for _, s := range configdef.ClusterSettings {
