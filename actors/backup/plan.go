@@ -302,6 +302,7 @@ func (r *Restorer) planTopics(ctx context.Context, plan *restorePlan) error {
 			ReplicationFactor: cmp.Or(plan.ReplicationFactor, c.ReplicationFactor),
 			Configs:           plan.topicConfigs(c.Topic),
 		}}
+		added := plan.completeProtection(t.Configs)
 
 		existing := plan.image.Topics[t.Name]
 		action, err := r.chooseAction(t, existing, plan)
@@ -312,6 +313,9 @@ func (r *Restorer) planTopics(ctx context.Context, plan *restorePlan) error {
 			TopicReport{Name: t.Name, Action: action, Partitions: t.Partitions, Bytes: c.Bytes()})
 		if action == ActionMerge {
 			continue
+		}
+		if action == ActionCreate && len(added) > 0 {
+			plan.warnf("topic %q: %s", t.Name, configdef.DescribeAddedOverrides(added))
 		}
 
 		if action != ActionSkip {
@@ -443,6 +447,20 @@ func (p *restorePlan) topicConfigs(source *Topic) map[string]string {
 	maps.Copy(configs, restoredOverrides(source.Configs, configdef.Topic))
 	maps.Copy(configs, p.Configs)
 	return configs
+}
+
+// completeProtection adds the values that a deletion protection requires to the result of
+// topicConfigs, and returns them. They equal those in the backup, even while the nodes differ.
+func (p *restorePlan) completeProtection(configs map[string]string) map[string]string {
+	if !configdef.IsProtected(configs) {
+		return nil
+	}
+
+	topic := &metadata.Topic{Configs: configs}
+	added := configdef.InheritedValues(configs,
+		func(name string) configdef.Value { return p.local.TopicSetting(p.image, topic, name) })
+	maps.Copy(configs, added)
+	return added
 }
 
 func topicWarnings(plan *restorePlan, t *topicRestore) (all []string) {

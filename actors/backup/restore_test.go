@@ -377,3 +377,24 @@ func TestRestoredGroupSettingsShareCommits(t *testing.T) {
 		}
 	})
 }
+
+func TestRestoreCompletesProtection(t *testing.T) {
+	c, _ := newSource(t, 1)
+	static, err := configdef.ParseBroker(map[string]string{"log.retention.ms": "-1"})
+	noError(t, err)
+	c.writer.Local.Static = static
+
+	target := newFakeCluster(t, "copy", c.Bucket)
+	report, err := target.restore(RestoreRequest{
+		Selector: Selector{Point: c.create().ID}, Configs: map[string]string{configdef.DeletionProtection: "true"},
+	})
+	noError(t, err)
+
+	const want = "cleanup.policy=delete, retention.bytes=-1, retention.ms=-1, troupe.deletion.protection=true"
+	if got := configdef.FormatPairs(target.meta.Image().Topics["t"].Configs); got != want {
+		t.Errorf("got the overrides %s, want %s", got, want)
+	}
+	if !hasWarning(report, "also sets cleanup.policy=delete, retention.bytes=-1,") {
+		t.Errorf("got the warnings %q, want the added values", report.Warnings)
+	}
+}

@@ -69,6 +69,8 @@ func (s *syncer) newTopic(name string, from source.Topic, settings source.Settin
 		Name: name, Partitions: len(from.Partitions), Replicas: -1, TargetReplicas: s.mirror.Options.ReplicationFactor,
 		Configs: s.changedSettings(&metadata.Topic{}, settings),
 		Mirror:  &metadata.TopicMirror{Name: s.mirror.Name, SourceID: from.ID},
+
+		CompleteProtection: true,
 	}
 	if n.TargetReplicas == 0 {
 		defaultReplicas := int(s.options.Topics.Setting("default.replication.factor").Int())

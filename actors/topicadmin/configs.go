@@ -14,15 +14,12 @@ import (
 
 // AlterConfigs validates a change to t's settings, and commits it unless validateOnly is set. It
 // returns metadata.ErrConfigConflict if a setting that it has read, or one in change.Precondition,
-// has changed concurrently. A replacement retains the deletion protection unless it names it.
+// has changed concurrently. For a client's request, first call CheckProtectionRetained.
 func AlterConfigs(
 	ctx context.Context, c Cluster, t *metadata.Topic, change metadata.AlterConfigs, validateOnly bool,
 ) error {
 	change.Topic = &t.ID
 	set := make(map[string]*string, len(change.Set))
-	if change.Replace && t.IsProtected() {
-		set[configdef.DeletionProtection] = new("true")
-	}
 	for name, text := range change.Set {
 		// MirrorMaker deletes all settings that have default values at the source, even unknown ones.
 		if text != nil {
@@ -39,7 +36,7 @@ func AlterConfigs(
 	after := metadata.MergeConfigs(t.Configs, change.Set, change.Replace)
 	recorder := &settingRecorder{Cluster: c}
 	if err := cmp.Or(checkConfigs(recorder, t.Name, t, after), checkSchemasConfigs(c, t, after),
-		c.Image().CheckOverridesRetainRecords(t, after)); err != nil {
+		c.Image().CheckOverridesRetainRecords(t, after), checkProtectionComplete(c, t, after)); err != nil {
 		return err
 	}
 	if err := checkSchemaValidation(c, t.Configs, after); err != nil && !t.Mirror.Active() {
@@ -48,11 +45,11 @@ func AlterConfigs(
 
 	// The checks read t from a local image, so two concurrent changes could each be valid and
 	// combine to an invalid result. The precondition makes this change conditional on the settings
-	// that the checks have read. A replacement retains only the protection.
+	// that the checks have read.
 	if change.Precondition == nil {
 		change.Precondition = metadata.ConfigPrecondition{}
 	}
-	change.Precondition.Record(t.Configs, configdef.DeletionProtection)
+	recordProtection(t, after, change.Precondition)
 	if err := checkRetentionPolicy(c, t, after, change); err != nil {
 		return err
 	}
@@ -73,9 +70,14 @@ func ParseSetting(image *metadata.Image, name, text string) (configdef.Value, *p
 	return configdef.ParseTopic(name, text)
 }
 
-// SetConfigs overrides the given settings of t, and retains its other overrides.
+// SetConfigs overrides the given settings of t, and retains its other overrides. If they enable the
+// protection, it also sets the values that the protection requires.
 func SetConfigs(ctx context.Context, c Cluster, t *metadata.Topic, configs map[string]string) error {
-	return AlterConfigs(ctx, c, t, metadata.AlterConfigs{Set: configdef.SetAll(configs)}, false)
+	set := configdef.SetAll(configs)
+	if _, err := CompleteProtection(c, t.Configs, set); err != nil {
+		return err
+	}
+	return AlterConfigs(ctx, c, t, metadata.AlterConfigs{Set: set}, false)
 }
 
 // checkConfigs applies the rules that involve more than one value to a topic's new overrides, which

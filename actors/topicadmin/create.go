@@ -11,6 +11,7 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/supervisor"
 	"github.com/troupe-mq/troupe/protocol"
+	"github.com/troupe-mq/troupe/protocol/configdef"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
@@ -31,6 +32,10 @@ type NewTopic struct {
 	// AllowCustomLayout lets a system topic differ from the broker settings. Set it only for a caller
 	// that may change broker settings. The topic policy still applies.
 	AllowCustomLayout bool
+	// CompleteProtection lets Plan add the values that a deletion protection in Configs requires,
+	// instead of rejecting the topic. Plan stores them in AddedConfigs too.
+	CompleteProtection bool
+	AddedConfigs       map[string]string
 	// TargetReplicas is the replication factor that the topic reaches as nodes join, or 0. If Replicas
 	// is -1, it overrides the broker default.
 	TargetReplicas int
@@ -67,7 +72,7 @@ func (n *NewTopic) Plan(c Cluster) error {
 		n.Configs[name] = v.Text()
 	}
 
-	if err := n.checkConfigs(c); err != nil {
+	if err := cmp.Or(n.checkConfigs(c), n.planProtection(c)); err != nil {
 		return err
 	}
 	reproducesSource := n.Mirror != nil || n.RestoredFrom != ""
@@ -106,6 +111,16 @@ func (n *NewTopic) checkConfigs(c Cluster) *protocol.Error {
 		return checkTieringAvailable(c)
 	}
 	return nil
+}
+
+func (n *NewTopic) planProtection(c Cluster) (err *protocol.Error) {
+	if !n.CompleteProtection {
+		return checkProtectionComplete(c, nil, n.Configs)
+	}
+
+	n.AddedConfigs, err = CompleteProtection(c, nil, configdef.SetAll(n.Configs))
+	maps.Copy(n.Configs, n.AddedConfigs)
+	return err
 }
 
 // planCounts replaces the requested counts of n with those that the cluster can provide now.

@@ -2,6 +2,7 @@ package topicadmin
 
 import (
 	"errors"
+	"maps"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -20,7 +21,7 @@ func TestDeletionProtectionRequiresFeatureLevel(t *testing.T) {
 
 	check := func(want *kerr.Error, text string) {
 		t.Helper()
-		configs := map[string]string{configdef.DeletionProtection: "true"}
+		configs := parsePairs("", "troupe.deletion.protection=true cleanup.policy=")
 		assertKafkaError(t, "alter", SetConfigs(t.Context(), c, c.Image().Topics["t"], configs), want, text)
 		assertKafkaError(t, "create", Ensure(t.Context(), c, "new", configs), want, text)
 
@@ -65,6 +66,7 @@ func TestDeletionProtectionRejectsLossySettings(t *testing.T) {
 		{"retention.ms=10", "retention.ms=-1", ""},
 		{"retention.ms=10", "retention.bytes=0", "retention.bytes"},
 		{"retention.ms=10", "delete.retention.ms=0 segment.ms=1", ""},
+		{compact, "max.compaction.lag.ms=1", ""},
 		{"retention.ms=10", compact, "cleanup.policy"},
 		{compact, compact + ",delete", "cleanup.policy"},
 		{compact + ",delete", "cleanup.policy=delete,compact", ""},
@@ -99,11 +101,138 @@ func TestDeletionProtectionConflictsWithConcurrentChanges(t *testing.T) {
 	}
 }
 
+func TestEnablingProtectionConflictsWithConcurrentLimit(t *testing.T) {
+	c := newFakeCluster(t, 3)
+	stale := c.Image().Topics["t"]
+	assertKafkaError(t, "raise", SetConfigs(t.Context(), c, stale, parsePairs("", "retention.ms=-1")), nil, "")
+
+	err := SetConfigs(t.Context(), c, stale, parsePairs("", "troupe.deletion.protection=true"))
+	if !errors.Is(err, metadata.ErrConfigConflict) {
+		t.Errorf("got %v, want a conflict instead of overwriting the retention with its default", err)
+	}
+}
+
+func TestDeletionProtectionRequiresOwnValues(t *testing.T) {
+	const protect = "troupe.deletion.protection=true "
+	for configs, missing := range map[string]string{
+		"":                       "cleanup.policy=delete, retention.bytes=-1, retention.ms=604800000",
+		"retention.ms=5":         "cleanup.policy=delete, retention.bytes=-1",
+		"cleanup.policy=compact": "delete.retention.ms=86400000, min.compaction.lag.ms=0",
+		"cleanup.policy=compact,delete retention.ms=5 delete.retention.ms=5": "min.compaction.lag.ms=0, retention.bytes=-1",
+	} {
+		c := newFakeCluster(t, 3)
+		wanted := parsePairs("", protect+configs)
+		change := metadata.AlterConfigs{Set: configdef.SetAll(wanted)}
+		text := "also set " + missing + " ("
+
+		assertKafkaError(t, "create", Ensure(t.Context(), c, "new", wanted), kerr.PolicyViolation, text)
+		err := AlterConfigs(t.Context(), c, c.Image().Topics["t"], change, false)
+		assertKafkaError(t, "alter", err, kerr.PolicyViolation, text)
+
+		n := NewTopic{Name: "new", Partitions: 1, Replicas: 1, Configs: wanted, CompleteProtection: true}
+		if err := n.Plan(c); err != nil || configdef.FormatPairs(n.AddedConfigs) != missing {
+			t.Errorf("%s: got the added values %v and error %v, want %s", configs, n.AddedConfigs, err, missing)
+		}
+
+		assertKafkaError(t, "complete", SetConfigs(t.Context(), c, c.Image().Topics["t"], wanted), nil, "")
+		topic := c.Image().Topics["t"]
+		if !maps.Equal(topic.Configs, n.Configs) {
+			t.Errorf("%s: got the overrides %v, want %v", configs, topic.Configs, n.Configs)
+		}
+
+		// The default has the same value, but could change later.
+		for name := range n.AddedConfigs {
+			err := AlterConfigs(t.Context(), c, topic, metadata.AlterConfigs{Set: map[string]*string{name: nil}}, false)
+			assertKafkaError(t, "delete "+name, err, kerr.PolicyViolation, "also set "+name+"=")
+		}
+	}
+}
+
+func TestProtectionIsNotCompletedWhileDefaultsDiffer(t *testing.T) {
+	c := newFakeCluster(t, 3)
+	protect := func(configs string) error {
+		return SetConfigs(t.Context(), c, c.Image().Topics["t"], parsePairs("", configs+" troupe.deletion.protection=true"))
+	}
+
+	c.restartWith(t, 2, "log.cleanup.policy=compact log.retention.hours=1")
+	assertKafkaError(t, "policy", protect(""), kerr.PolicyViolation, "differ in log.cleanup.policy")
+	assertKafkaError(t, "file", protect("cleanup.policy=delete"), kerr.PolicyViolation, "differ in log.retention.ms")
+
+	c.mustSubmit(t, metadata.Command{AlterConfigs: &metadata.AlterConfigs{
+		Node: new(metadata.NodeID(3)), Set: map[string]*string{"log.retention.bytes": new("5")},
+	}})
+	const own = "cleanup.policy=delete retention.ms=5"
+	assertKafkaError(t, "dynamic", protect(own), kerr.PolicyViolation, "differ in log.retention.bytes")
+	assertKafkaError(t, "explicit values", protect(own+" retention.bytes=5"), nil, "")
+}
+
+func TestOnlyExplicitFalseRemovesProtection(t *testing.T) {
+	protected := &metadata.Topic{Name: "t", Configs: parsePairs("", "troupe.deletion.protection=true")}
+	protection := func(value *string) map[string]*string {
+		return map[string]*string{configdef.DeletionProtection: value}
+	}
+
+	for _, test := range []struct {
+		topic      *metadata.Topic
+		change     metadata.AlterConfigs
+		isRejected bool
+	}{
+		{protected, metadata.AlterConfigs{Set: protection(nil)}, true},
+		{protected, metadata.AlterConfigs{Replace: true}, true},
+		{protected, metadata.AlterConfigs{}, false},
+		{protected, metadata.AlterConfigs{Set: protection(new("false"))}, false},
+		{protected, metadata.AlterConfigs{Set: protection(new("false")), Replace: true}, false},
+		{protected, metadata.AlterConfigs{Set: protection(new("true")), Replace: true}, false},
+		{&metadata.Topic{}, metadata.AlterConfigs{Set: protection(nil)}, false},
+	} {
+		if err := CheckProtectionRetained(test.topic, test.change); (err != nil) != test.isRejected {
+			t.Errorf("%+v: got %v", test, err)
+		}
+	}
+}
+
+// storeIncompleteProtection protects topic t without its own values, as stored metadata can.
+func (f *fakeCluster) storeIncompleteProtection(t *testing.T) {
+	t.Helper()
+	f.mustSubmit(t, metadata.Command{AlterConfigs: &metadata.AlterConfigs{
+		Topic: &f.Image().Topics["t"].ID, Set: map[string]*string{configdef.DeletionProtection: new("true")},
+	}})
+}
+
+func TestIncompleteProtectionChecksAllLimits(t *testing.T) {
+	c := newFakeCluster(t, 3)
+	c.storeIncompleteProtection(t)
+	set := func(configs string) error {
+		return SetConfigs(t.Context(), c, c.Image().Topics["t"], parsePairs("", configs))
+	}
+
+	c.restartWith(t, 2, "log.cleanup.policy=compact") // The combined policy uses no limit.
+	for _, limit := range []string{"retention.ms", "retention.bytes", "delete.retention.ms"} {
+		assertKafkaError(t, limit, set(limit+"=1"), kerr.PolicyViolation, limit+" cannot change")
+	}
+	if c.Image().CheckDefaultsRetainRecords(metadata.DefaultNode, parsePairs("", "log.retention.ms=1")) == nil {
+		t.Error("a shorter default was accepted")
+	}
+	c.restartWith(t, 2, "")
+
+	// Terraform repeats its whole definition, and waits until the overrides equal it.
+	definition := parsePairs("", "troupe.deletion.protection=true max.message.bytes=5")
+	change := metadata.AlterConfigs{Set: configdef.SetAll(definition), Replace: true}
+	err := AlterConfigs(t.Context(), c, c.Image().Topics["t"], change, false)
+	if got := c.Image().Topics["t"].Configs; err != nil || !maps.Equal(got, definition) {
+		t.Errorf("got the overrides %v and error %v, want %v", got, err, definition)
+	}
+
+	assertKafkaError(t, "complete", set("troupe.deletion.protection=true"), nil, "")
+	if topic := c.Image().Topics["t"]; topic.HasIncompleteProtection() {
+		t.Errorf("the protection is still incomplete: %v", topic.Configs)
+	}
+}
+
 // Any node can lead the topic, so the defaults of every node count.
 func TestDeletionProtectionChecksDefaultsOfEveryNode(t *testing.T) {
 	c := newFakeCluster(t, 3)
-	protection := map[string]string{configdef.DeletionProtection: "true"}
-	assertKafkaError(t, "protect", SetConfigs(t.Context(), c, c.Image().Topics["t"], protection), nil, "")
+	c.storeIncompleteProtection(t)
 	c.mustSubmit(t, metadata.Command{AlterConfigs: &metadata.AlterConfigs{
 		Node: new(metadata.NodeID(2)), Set: map[string]*string{"log.retention.ms": new("-1")},
 	}})
@@ -136,7 +265,7 @@ func TestDeletionProtectionChecksDefaultsOfFutureNodes(t *testing.T) {
 	set := func(configs string) error {
 		return SetConfigs(t.Context(), c, c.Image().Topics["t"], parsePairs("", configs))
 	}
-	assertKafkaError(t, "protect", set("troupe.deletion.protection=true"), nil, "")
+	c.storeIncompleteProtection(t)
 	for node := range c.Image().Nodes {
 		setDefault(node, "-1")
 	}

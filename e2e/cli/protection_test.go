@@ -22,7 +22,7 @@ func (s shell) checkProtected() {
 	s.checkCommands(
 		expect{line: "config describe topic orders", out: "troupe.deletion.protection true"},
 		expect{line: "config describe topic orders", out: "retention.ms -1"},
-		expect{line: "config describe topic orders --defaults", out: "retention.bytes -1"},
+		expect{line: "config describe topic orders", out: "retention.bytes -1"},
 		expect{line: "consume orders --exit", out: "a"},
 	)
 }
@@ -44,7 +44,7 @@ func protectedTopicRequests(t *testing.T, admin *kadm.Client) map[string]func() 
 		}
 		return err
 	}
-	const retention, size = "retention.ms=-1", "log.retention.bytes=1"
+	const protection, policy, retention = "troupe.deletion.protection=true", "cleanup.policy=delete", "retention.ms=-1"
 
 	return map[string]func() error{
 		"DeleteTopics": func() error {
@@ -58,14 +58,19 @@ func protectedTopicRequests(t *testing.T, admin *kadm.Client) map[string]func() 
 		"IncrementalAlterConfigs": func() error {
 			return result(admin.AlterTopicConfigs(ctx, set("retention.ms=1"), "orders"))
 		},
-		"IncrementalAlterConfigs of the defaults": func() error { return result(admin.AlterBrokerConfigs(ctx, set(size))) },
+		"IncrementalAlterConfigs that deletes the protection": func() error {
+			deletion := []kadm.AlterConfig{{Op: kadm.DeleteConfig, Name: configdef.DeletionProtection}}
+			return result(admin.AlterTopicConfigs(ctx, deletion, "orders"))
+		},
 		"AlterConfigs": func() error {
-			return result(admin.AlterTopicConfigsState(ctx, set(retention, "retention.bytes=1"), "orders"))
+			return result(admin.AlterTopicConfigsState(ctx, set(protection, policy, retention, "retention.bytes=1"), "orders"))
 		},
-		"AlterConfigs that omits the retention": func() error {
-			return result(admin.AlterTopicConfigsState(ctx, nil, "orders"))
+		"AlterConfigs that omits a limit": func() error {
+			return result(admin.AlterTopicConfigsState(ctx, set(protection, policy, retention), "orders"))
 		},
-		"AlterConfigs of a broker": func() error { return result(admin.AlterBrokerConfigsState(ctx, set(size), 1)) },
+		"AlterConfigs that omits the protection": func() error {
+			return result(admin.AlterTopicConfigsState(ctx, set(policy, retention, "retention.bytes=-1"), "orders"))
+		},
 	}
 }
 
@@ -80,7 +85,7 @@ func TestDeletionProtectionCoversEveryRequestAndCommand(t *testing.T) {
 	s.checkCommands(
 		expect{line: "topic create orders other --partitions 1 --set retention.ms=-1"},
 		expect{line: "produce orders a", err: "1 record"},
-		expect{line: protect},
+		expect{line: protect, err: "also sets cleanup.policy=delete, retention.bytes=-1,"},
 	)
 
 	for name, send := range protectedTopicRequests(t, admin) {
@@ -105,33 +110,28 @@ func TestDeletionProtectionCoversEveryRequestAndCommand(t *testing.T) {
 		{line: "topic alter orders --set cleanup.policy+=compact --yes", err: rejected, code: 1},
 		{line: "topic alter orders --set retention.bytes=1 --unset " + protection + " --yes", err: rejected, code: 1},
 		{line: "config alter topic orders --set retention.bytes=1 --yes", err: rejected, code: 1},
-		{line: "config alter broker all --set log.cleanup.policy=compact --yes", err: rejected, code: 1},
-		{line: "config alter broker 1 --set log.retention.bytes=1 --yes", err: rejected, code: 1},
 		{line: "kafka-topics --delete --topic orders", err: rejected, code: 1},
 		{line: "kafka-configs --alter --topic orders --add-config retention.ms=1", err: rejected, code: 1},
 		{line: apply + "--prune topics", in: "topics: [{name: a}]", err: rejected, code: 1},
-		{line: apply + "--prune configs", in: "topics: [{name: orders}]", err: rejected, code: 1},
 		{line: apply, in: fmt.Sprintf(orders, "retention.ms: 1"), err: rejected, code: 1},
 
 		// Neither an omission nor an unconfirmed change removes the protection.
-		{line: apply + "--prune configs", in: fmt.Sprintf(orders, "retention.ms: -1"), err: "retains " + protection},
+		{line: apply + "--prune configs", in: "topics: [{name: orders}]", err: "retains " + protection},
+		{line: "kafka-configs --alter --topic orders --delete-config " + protection, err: protection + "=false", code: 1},
 		{line: applyStdin, in: fmt.Sprintf(orders, protection+": false"), err: "--allow data-loss", code: 1},
 		{line: "topic alter orders --unset " + protection, err: "--yes", code: 1},
 		{line: "config alter topic orders --set " + protection + "=false", err: "permits deleting the topic", code: 1},
 
 		{line: "topic alter orders --set max.message.bytes=2MiB"},
-		{line: "config alter broker all --set log.retention.ms=1h --yes"}, // The topic has its own value.
+
+		// The topic depends on no default.
+		{line: "config alter broker all --set log.retention.ms=1h --set log.cleanup.policy=compact --yes"},
+		{line: "config alter broker 1 --set log.retention.bytes=1 --yes"},
+		{line: "config alter broker all --unset log.cleanup.policy --yes"},
 	} {
 		s.checkCommands(x)
 		s.checkProtected()
 	}
-
-	replaced, err := admin.AlterTopicConfigsState(t.Context(),
-		[]kadm.AlterConfig{{Name: "retention.ms", Value: new("-1")}}, "orders")
-	if err != nil || replaced[0].Err != nil {
-		t.Errorf("AlterConfigs that omits the protection: got %+v and %v, want success", replaced, err)
-	}
-	s.checkProtected()
 
 	s.checkCommands(
 		expect{line: "topic list", out: "other"},
@@ -140,6 +140,36 @@ func TestDeletionProtectionCoversEveryRequestAndCommand(t *testing.T) {
 		expect{line: "topic delete orders --yes", out: "orders deleted"},
 	)
 	s.awaitLog(`topic.config_changed.*orders.*protection=\(default\).*previous.*protection=true.*principal`)
+}
+
+func TestCommandsAddValuesOfProtection(t *testing.T) {
+	t.Setenv("TROUPE_PROFILES", filepath.Join(t.TempDir(), "profiles.yaml"))
+	s := shell{t: t, cluster: inprocess.Start(t)}
+	const (
+		protect = " --set troupe.deletion.protection=true"
+		added   = "cleanup.policy=delete, retention.bytes=-1, retention.ms=604800000"
+		file    = "topics: [{name: %s, configs: {troupe.deletion.protection: %t}}]"
+		prune   = applyStdin + "--prune configs "
+	)
+	s.checkCommands(
+		expect{line: "topic create altered declared"},
+		expect{line: "kafka-topics --create --topic other --config troupe.deletion.protection=true", err: added, code: 1},
+		expect{line: "topic create other --partitions 0" + protect, err: "INVALID_PARTITIONS", code: 1},
+		expect{line: "topic alter altered --dry-run" + protect, err: added},
+	)
+
+	for topic, x := range map[string]expect{
+		"created":  {line: "topic create created" + protect, err: added},
+		"altered":  {line: "config alter topic altered" + protect, err: added},
+		"applied":  {line: prune, in: fmt.Sprintf(file, "applied", true), err: added},
+		"declared": {line: prune, in: fmt.Sprintf(file, "declared", true), err: added},
+	} {
+		s.checkCommands(x,
+			expect{line: prune, in: fmt.Sprintf(file, topic, true)},
+			expect{line: "config describe topic " + topic, out: "retention.ms 604800000"},
+			expect{line: prune + "--allow data-loss", in: fmt.Sprintf(file, topic, false)},
+		)
+	}
 }
 
 // MirrorMaker 2 copies a topic's settings unless they are read-only, and Kafka rejects unknown ones.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"github.com/troupe-mq/troupe/actors/client/adminclient"
 	"github.com/troupe-mq/troupe/actors/mirror"
 	"github.com/troupe-mq/troupe/e2e/internal/inprocess"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
@@ -17,9 +18,9 @@ import (
 
 func (s *mirrorSite) setTopicConfig(topic, name, value string) {
 	s.t.Helper()
-	results, err := s.admin.AlterTopicConfigs(s.ctx, []kadm.AlterConfig{{Name: name, Value: &value}}, topic)
-	s.check(err)
-	s.check(results[0].Err)
+	change := &adminclient.TopicChange{Topic: topic, Configs: []kadm.AlterConfig{{Name: name, Value: &value}}}
+	s.check(adminclient.New(s.Client()).AlterTopics(s.ctx, false, change))
+	s.check(change.Err)
 	inprocess.AwaitMetadata(s.t, s.Cluster)
 }
 
@@ -78,4 +79,17 @@ func TestMirrorRespectsDeletionProtection(t *testing.T) {
 	a.setTopicConfig("t", configdef.DeletionProtection, "false")
 	r, err := f.Run(a.ctx)
 	a.check(errors.Join(err, expect(len(r.Diverged), 2)))
+}
+
+func TestMirrorAddsValuesOfProtection(t *testing.T) {
+	t.Parallel()
+	a := startMirrorSite(t, troupetest.Nodes(1), troupetest.Topic("t", 1))
+	b := startMirrorSite(t, troupetest.Nodes(1))
+	a.setTopicConfig("t", "cleanup.policy", "compact")
+
+	b.mirrorFrom(a, metadata.MirrorOptions{TopicConfigs: map[string]string{configdef.DeletionProtection: "true"}})
+	b.awaitCopy(a)
+
+	configs := b.topic("t").Configs
+	b.check(expect(configs["delete.retention.ms"]+" "+configs["min.compaction.lag.ms"], "86400000 0"))
 }

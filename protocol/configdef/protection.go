@@ -2,6 +2,7 @@ package configdef
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -13,6 +14,12 @@ const CleanupPolicy = "cleanup.policy"
 
 // DeletionProtection is the topic setting that rejects the deletion of a topic and of its records.
 const DeletionProtection = "troupe.deletion.protection"
+
+// IsProtected reports whether a topic's overrides enable DeletionProtection. They need not be in
+// canonical form.
+func IsProtected(overrides map[string]string) bool {
+	return strings.EqualFold(Trim(overrides[DeletionProtection]), "true")
+}
 
 // DeletionProtectedError returns the rejection of a deletion from a topic with DeletionProtection.
 func DeletionProtectedError(topic string) *protocol.Error {
@@ -76,6 +83,11 @@ func RequiredOverrides(policy []string) (names []string) {
 		}
 	}
 	return names
+}
+
+// DescribeAddedOverrides tells a user which InheritedValues a tool stores with the protection.
+func DescribeAddedOverrides(added map[string]string) string {
+	return "the protection also sets " + FormatPairs(added) + ", so that no default can change them"
 }
 
 // InheritedValues returns the values in effect of the RequiredOverrides that a topic's overrides

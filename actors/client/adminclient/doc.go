@@ -10,7 +10,7 @@
 //   - commit.go: CommitOffsets.
 //   - topics.go: ListNamedTopics.
 //   - trim.go: PlanTrim and ApplyTrim, which delete records.
-//   - protection.go: the check for deletion protection that precedes a deletion.
+//   - protection.go: checking and enabling the deletion protection.
 //   - read.go: ReadRange, which reads the stored batches of one partition.
 //   - fetch.go: the Fetch request behind ReadRange, which mirrors also use.
 //

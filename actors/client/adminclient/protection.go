@@ -3,10 +3,13 @@ package adminclient
 import (
 	"context"
 	"errors"
+	"maps"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/troupe-mq/troupe/actors/component/clusterinfo"
 	"github.com/troupe-mq/troupe/protocol/configdef"
 )
 
@@ -27,4 +30,44 @@ func (cl Client) CheckNotProtected(ctx context.Context, topics ...string) error 
 
 func enablesProtection(c kadm.Config) bool {
 	return c.Key == configdef.DeletionProtection && c.MaybeValue() == "true"
+}
+
+// ChangesProtection reports whether the changes set or delete the deletion protection. Only
+// AlterTopics supports that fully.
+func ChangesProtection(changes []kadm.AlterConfig) bool {
+	return slices.ContainsFunc(changes, func(c kadm.AlterConfig) bool { return c.Name == configdef.DeletionProtection })
+}
+
+// CompleteProtection adds the values that the deletion protection requires to the configs of new
+// topics, and returns these values. It ignores a rejection by the broker, which the creation then
+// reports.
+func (cl Client) CompleteProtection(
+	ctx context.Context, partitions int32, replicas int16, configs map[string]*string, topics ...string,
+) (map[string]string, error) {
+	if configs[configdef.DeletionProtection] == nil {
+		return nil, nil
+	}
+
+	request := kmsg.NewPtrCreateTopicsRequest()
+	request.ValidateOnly = true
+	for _, name := range topics {
+		t := kmsg.CreateTopicsRequestTopic{Topic: name, NumPartitions: partitions, ReplicationFactor: replicas}
+		for setting, value := range configs {
+			t.Configs = append(t.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: setting, Value: value})
+		}
+		t.UnknownTags.Set(clusterinfo.ProtectionTag, nil)
+		request.Topics = append(request.Topics, t)
+	}
+	response, err := request.RequestWith(ctx, cl.Raw)
+	if err != nil {
+		return nil, err
+	}
+
+	for _, t := range response.Topics {
+		if added := clusterinfo.AddedOverrides(&t.UnknownTags); added != nil {
+			maps.Copy(configs, configdef.SetAll(added))
+			return added, nil
+		}
+	}
+	return nil, nil
 }

@@ -25,7 +25,9 @@ type TopicChange struct {
 
 	// Plan is set by a validation. It is empty if the broker provides none, like Kafka.
 	Plan clusterinfo.CleanupPlan
-	// Err and ErrMessage are the result of the latest AlterTopics call.
+	// Added, Err and ErrMessage are the result of the latest AlterTopics call. Added contains the
+	// overrides that the broker adds to a change that sets the deletion protection.
+	Added      map[string]string
 	Err        error
 	ErrMessage string
 
@@ -37,7 +39,8 @@ type TopicChange struct {
 var errNoResult = errors.New("the broker returned no result")
 
 // AlterTopics validates or applies the changes, and stores their results in them. A change that was
-// validated is rejected if its topic has changed since then.
+// validated is rejected if its topic has changed since then. The caller must show Added, and must
+// have the user confirm a removal of the deletion protection.
 func (cl Client) AlterTopics(ctx context.Context, validateOnly bool, all ...*TopicChange) error {
 	request := kmsg.NewPtrIncrementalAlterConfigsRequest()
 	request.ValidateOnly = validateOnly
@@ -46,6 +49,9 @@ func (cl Client) AlterTopics(ctx context.Context, validateOnly bool, all ...*Top
 			AlterOptions{RemovalsMustMatch: change.RemovalsMustMatch})
 		if validateOnly || change.Plan.State != "" {
 			r.UnknownTags.Set(clusterinfo.CleanupTag, []byte(change.Plan.State))
+		}
+		if ChangesProtection(change.Configs) {
+			r.UnknownTags.Set(clusterinfo.ProtectionTag, nil)
 		}
 		request.Resources = append(request.Resources, r)
 	}
@@ -62,6 +68,7 @@ func (cl Client) AlterTopics(ctx context.Context, validateOnly bool, all ...*Top
 	for _, change := range all {
 		r, found := results[change.Topic]
 		change.Err, change.ErrMessage = kerr.ErrorForCode(r.ErrorCode), *cmp.Or(r.ErrorMessage, new(""))
+		change.Added = clusterinfo.AddedOverrides(&r.UnknownTags)
 		if !found {
 			change.Err = errNoResult
 		} else if tag, hasPlan := clusterinfo.FindCleanupTag(&r.UnknownTags); hasPlan {

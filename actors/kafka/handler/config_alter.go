@@ -193,6 +193,10 @@ func (c *Call) tryIncrementalAlter(
 	}
 
 	change := configChange{set: set, precondition: precondition, validateOnly: validateOnly}
+	if clusterinfo.HasProtectionTag(&want.UnknownTags) {
+		change.protectionReply = out
+	}
+
 	state, isPreviewed := clusterinfo.FindCleanupTag(&want.UnknownTags)
 	if isPreviewed && want.ResourceType == kmsg.ConfigResourceTypeTopic {
 		return c.alterPreviewedTopic(ctx, want.ResourceName, string(state), change, out)
@@ -205,18 +209,39 @@ type configChange struct {
 	set                   map[string]*string          // a nil value removes the setting
 	precondition          metadata.ConfigPrecondition // nil if and only if replace is set
 	replace, validateOnly bool
+	// protectionReply receives the response to clusterinfo.ProtectionTag. It is nil without that tag.
+	protectionReply *kmsg.Tags
+}
+
+// command returns the change without its resource.
+func (c configChange) command() metadata.AlterConfigs {
+	return metadata.AlterConfigs{Set: c.set, Replace: c.replace, Precondition: c.precondition}
 }
 
 // alterTopicConfigs changes the settings of a topic on which the client has AlterConfigs. A system
 // topic also requires that permission on the cluster, because a wildcard ACL for topics matches it.
-func (c *Call) alterTopicConfigs(
-	ctx context.Context, t *metadata.Topic, change metadata.AlterConfigs, validateOnly bool,
-) error {
+func (c *Call) alterTopicConfigs(ctx context.Context, t *metadata.Topic, change configChange) error {
 	if topicadmin.IsSystem(c.Cluster.Image(), t.Name) && c.AuthorizeCluster(authz.AlterConfigs) != nil {
 		return protocol.Errorf(kerr.ClusterAuthorizationFailed,
 			"topic %s serves all clients: changing its settings requires AlterConfigs on the cluster", t.Name)
 	}
-	return topicadmin.AlterConfigs(ctx, c.Cluster, t, change, validateOnly)
+
+	var added map[string]string
+	var rejection *protocol.Error
+	if change.protectionReply != nil {
+		added, rejection = topicadmin.CompleteProtection(c.Cluster, t.Configs, change.set)
+	} else {
+		rejection = topicadmin.CheckProtectionRetained(t, change.command())
+	}
+	if rejection != nil {
+		return rejection
+	}
+
+	if err := topicadmin.AlterConfigs(ctx, c.Cluster, t, change.command(), change.validateOnly); err != nil {
+		return err
+	}
+	clusterinfo.SetAddedOverrides(change.protectionReply, added)
+	return nil
 }
 
 // applyConfigChange authorizes and validates a change, and commits it unless validateOnly is set.
@@ -256,9 +281,8 @@ func (c *Call) applyConfigChange(
 		c.warnIfUncleanElections(name, *value)
 	}
 
-	command := metadata.AlterConfigs{Set: change.set, Replace: change.replace, Precondition: change.precondition}
 	if target.topic != nil {
-		return c.alterTopicConfigs(ctx, target.topic, command, change.validateOnly)
+		return c.alterTopicConfigs(ctx, target.topic, change)
 	}
 
 	for name, value := range change.set {
@@ -277,6 +301,7 @@ func (c *Call) applyConfigChange(
 		return err
 	}
 
+	command := change.command()
 	command.Node = &target.node
 	if change.replace {
 		command.Set = withAppliedFiles(change.set, image.NodeConfigs[target.node])

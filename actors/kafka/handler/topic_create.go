@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/troupe-mq/troupe/actors/component/clusterinfo"
 	"github.com/troupe-mq/troupe/actors/security/authz"
 	"github.com/troupe-mq/troupe/actors/topicadmin"
 	"github.com/troupe-mq/troupe/protocol"
@@ -88,6 +89,7 @@ func createTopic(
 	if err == nil {
 		n.Budget = budget
 		out.TopicID, err = c.planAndCreate(ctx, n, request.ValidateOnly)
+		clusterinfo.SetAddedOverrides(&out.UnknownTags, n.AddedConfigs)
 	}
 	if err != nil {
 		out.ErrorCode = protocol.Code(err)
@@ -161,6 +163,8 @@ func parseNewTopic(t *kmsg.CreateTopicsRequestTopic, duplicate bool) (*topicadmi
 		Partitions: int(t.NumPartitions),
 		Replicas:   int(t.ReplicationFactor),
 		Configs:    make(map[string]string),
+
+		CompleteProtection: clusterinfo.HasProtectionTag(&t.UnknownTags),
 	}
 	for _, config := range t.Configs {
 		if config.Value == nil {

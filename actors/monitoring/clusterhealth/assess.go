@@ -210,6 +210,7 @@ func (snap Snapshot) Assess() Cluster {
 	c.Problems = append(c.Problems, assessLeaderRacks(snap.Image)...)
 	c.Problems = append(c.Problems, assessPlacement(snap.Image)...)
 	c.Problems = append(c.Problems, assessSettings(snap.Image)...)
+	c.Problems = append(c.Problems, assessProtection(snap.Image)...)
 
 	slices.SortStableFunc(c.Problems, func(a, b Problem) int {
 		return cmp.Compare(a.Kind.position(), b.Kind.position())

@@ -60,7 +60,8 @@ const (
 	WorkSuspended     Kind = "work-suspended"
 	SchemaWorkOverdue Kind = "schema-work-overdue"
 
-	DeadLettersFailing Kind = "dead-letters-failing"
+	DeadLettersFailing   Kind = "dead-letters-failing"
+	ProtectionIncomplete Kind = "protection-incomplete"
 )
 
 // Severity is the urgency of a problem that persists.
@@ -313,6 +314,7 @@ var kinds = []kindInfo{
 	{kind: TooFewReplicas, severity: Info, label: "below the replication factor", harmless: true},
 	{kind: WorkSuspended, severity: Info, label: "background work suspended", harmless: true, reported: true},
 	{kind: TwoReplicas, severity: Info, label: "two replicas", harmless: true},
+	{kind: ProtectionIncomplete, severity: Info, label: "protection depends on defaults", harmless: true},
 	{kind: SharedListener, severity: Info, label: "shared listener address", harmless: true},
 	{kind: UpgradePending, severity: Info, label: "feature level can be raised", harmless: true},
 	{kind: Cordoned, severity: Info, label: "cordoned", harmless: true},

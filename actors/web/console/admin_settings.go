@@ -43,7 +43,9 @@ func topicSettingsForm(ctx context.Context, client *userClient, r *http.Request)
 	form := &adminForm{
 		Title: "Change settings", Subject: topic, TopicID: d.ID.String(), Back: topicURL(topic),
 		Help: "Durations and sizes accept units, such as 7d or 10GiB. Clear a field to restore its default. " +
-			"Only the fields that you change are applied. Changes that can delete records are previewed first.",
+			"Only the fields that you change are applied. Changes that can delete records are previewed first. " +
+			"segment.ms and max.compaction.lag.ms only hasten what the policy already permits, so they have no " +
+			"preview, and deletion protection accepts them.",
 	}
 
 	if changes, err := editedSettings(r); err == nil { // The submission reports invalid input.

@@ -3,6 +3,7 @@ package console
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -11,14 +12,18 @@ import (
 	"github.com/troupe-mq/troupe/protocol/configdef"
 )
 
-// validateSettings validates a change that can delete records, and returns its preview without
-// lines. It returns nil for any other change.
+// validateSettings returns the preview, without lines, of a change that can delete records or to
+// which the deletion protection adds values. It returns nil for any other change.
 func validateSettings(ctx context.Context, client *userClient, change *adminclient.TopicChange) (*preview, error) {
-	if !adminclient.CanAnyDeleteRecords(change.Configs) {
+	canDelete := adminclient.CanAnyDeleteRecords(change.Configs)
+	if !canDelete && !adminclient.ChangesProtection(change.Configs) {
 		return nil, nil
 	}
 	if err := submitTopicChange(ctx, client, true, change); err != nil {
 		return nil, err
+	}
+	if !canDelete && len(change.Added) == 0 {
+		return nil, nil
 	}
 
 	input := []string{change.Plan.State}
@@ -33,7 +38,7 @@ func validateSettings(ctx context.Context, client *userClient, change *adminclie
 }
 
 // previewSettings describes a change and the records that it deletes. It returns nil if the change
-// is invalid or cannot delete records.
+// is invalid or needs no preview.
 func previewSettings(
 	ctx context.Context, client *userClient, current []setting, change *adminclient.TopicChange,
 ) *preview {
@@ -61,7 +66,14 @@ func previewSettings(
 		}
 	}
 
-	client.CountCleanup(ctx, change)
-	p.Lines = append(p.Lines, change.DescribeCleanup(formatCount)...)
+	for _, name := range slices.Sorted(maps.Keys(change.Added)) {
+		p.Lines = append(p.Lines, fmt.Sprintf("The protection also sets %s to %s, so that no default can change it.",
+			name, formatSetting(name, change.Added[name])))
+	}
+
+	if adminclient.CanAnyDeleteRecords(change.Configs) {
+		client.CountCleanup(ctx, change)
+		p.Lines = append(p.Lines, change.DescribeCleanup(formatCount)...)
+	}
 	return p
 }

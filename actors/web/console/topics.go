@@ -289,6 +289,11 @@ func (c *Console) createTopic(ctx context.Context, r *http.Request) (string, err
 	}
 
 	name := strings.TrimSpace(r.FormValue("name"))
+
+	// The topic's page, which follows, shows the added values.
+	if _, err := client.CompleteProtection(ctx, int32(partitions), int16(replicas), settings, name); err != nil {
+		return "", err
+	}
 	resp, err := client.CreateTopic(ctx, int32(partitions), int16(replicas), settings, name)
 	if err != nil && resp.ErrMessage != "" {
 		err = httpError{status: httpStatusOf(err), text: resp.ErrMessage}

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/troupe-mq/troupe/actors/client/adminclient"
+	"github.com/troupe-mq/troupe/actors/component/clusterinfo"
 	"github.com/troupe-mq/troupe/actors/monitoring/diagnosis"
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
 	"github.com/troupe-mq/troupe/cmd/troupe/cli/topics"
@@ -99,6 +100,10 @@ func (p *plan) createTopics(all []topic) {
 			details = append(details, name+"="+*value)
 		}
 
+		if t.Configs[configdef.DeletionProtection] != nil {
+			entry.UnknownTags.Set(clusterinfo.ProtectionTag, nil)
+		}
+
 		entries = append(entries, entry)
 		c := newChange("create", "topic", t.Name, strings.Join(details, " "))
 		creations.add(entry, max(int(entry.NumPartitions), 1), c)
@@ -151,11 +156,23 @@ func (p *plan) submitCreateTopics(ctx context.Context, all []kmsg.CreateTopicsRe
 		}
 
 		failed.addResponse(t.Topic, t.ErrorCode, t.ErrorMessage)
+		if t.ErrorCode == 0 {
+			p.noteAddedOverrides(t.Topic, clusterinfo.AddedOverrides(&t.UnknownTags))
+		}
 		if message := *cmp.Or(t.ErrorMessage, new("")); t.ErrorCode == 0 && message != "" && req.ValidateOnly {
 			p.warnf("%s: %s", t.Topic, strings.TrimPrefix(message, "Warning: "))
 		}
 	}
 	return failed.err()
+}
+
+// noteAddedOverrides shows the values that the deletion protection adds to a topic. It omits a
+// result that repeats the validation.
+func (p *plan) noteAddedOverrides(topic string, added map[string]string) {
+	note := topic + ": " + configdef.DescribeAddedOverrides(added)
+	if len(added) > 0 && !slices.Contains(p.warnings, note) {
+		p.warnf("%s", note)
+	}
 }
 
 // topicAlteration is the change of one topic's settings.
@@ -174,14 +191,8 @@ func (p *plan) diffConfigs(t topic, described []kadm.Config, into *batches[topic
 			wanted[c.Key] = nil
 		}
 	}
+	p.spareProtection(t, current, wanted)
 	maps.Copy(wanted, t.Configs)
-
-	const protection = configdef.DeletionProtection
-	value, isWanted := wanted[protection]
-	if isPruned := isWanted && value == nil; isPruned && isSameValue(current[protection], "true") {
-		delete(wanted, protection)
-		p.warnf("topic %s retains %s: to remove the protection, declare it as false", t.Name, protection)
-	}
 
 	var alters []kadm.AlterConfig
 	var changes []change
@@ -211,6 +222,24 @@ func (p *plan) diffConfigs(t topic, described []kadm.Config, into *batches[topic
 	}
 }
 
+// spareProtection removes the deletion protection, and the overrides that it requires, from the
+// pruned settings of a topic that remains or becomes protected.
+func (p *plan) spareProtection(t topic, current map[string]kadm.Config, pruned map[string]*string) {
+	const protection = configdef.DeletionProtection
+	final := func(name string) string { return *cmp.Or(t.Configs[name], current[name].Value, new("")) }
+	if !configdef.IsProtected(map[string]string{protection: final(protection)}) {
+		return
+	}
+
+	if _, isPruned := pruned[protection]; isPruned && t.Configs[protection] == nil {
+		p.warnf("topic %s retains %s: to remove the protection, declare it as false", t.Name, protection)
+	}
+	delete(pruned, protection)
+	for _, name := range configdef.RequiredOverrides(configdef.List(final(configdef.CleanupPolicy))) {
+		delete(pruned, name)
+	}
+}
+
 // submitAlterations previews the deleted records when it validates. The cluster then rejects the
 // alteration of a topic that has changed since its validation.
 func (p *plan) submitAlterations(ctx context.Context, all []topicAlteration, validateOnly bool) error {
@@ -228,6 +257,7 @@ func (p *plan) submitAlterations(ctx context.Context, all []topicAlteration, val
 	var failed rejections
 	for _, t := range all {
 		failed.add(t.Topic, resourceError(t.Topic, t.Err, t.ErrMessage))
+		p.noteAddedOverrides(t.Topic, t.Added)
 		if validateOnly && t.deletesRecords && t.Err == nil {
 			previews = append(previews, t.TopicChange)
 		}

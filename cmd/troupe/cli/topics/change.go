@@ -51,6 +51,11 @@ func createCommand(t *cli.Tool) *cobra.Command {
 				configs[c.Name] = c.Value
 			}
 
+			added, err := s.Admin.CompleteProtection(ctx, partitions, replicas, configs, args...)
+			if err != nil {
+				return err
+			}
+
 			create := s.Admin.CreateTopics
 			if dryRun {
 				create = s.Admin.ValidateCreateTopics
@@ -66,6 +71,9 @@ func createCommand(t *cli.Tool) *cobra.Command {
 				all = append(all, createResult(m, ifNotExists, dryRun))
 				if m.Err == nil && !dryRun {
 					names = append(names, m.Topic)
+				}
+				if m.Err == nil {
+					noteAddedOverrides(s, m.Topic, added)
 				}
 				if m.Err == nil && m.ErrMessage != "" {
 					s.Notef("%s: %s", cli.Sanitize(m.Topic), cli.Sanitize(m.ErrMessage))

@@ -303,7 +303,7 @@ func (f *alterFlags) run(ctx context.Context, s *cli.Session, kind string, names
 	}
 
 	options := f.changes.Options(a.PlanOnly())
-	if kind == "topic" && len(risks) > 0 {
+	if kind == "topic" && (len(risks) > 0 || adminclient.ChangesProtection(all)) {
 		err = alterTopicsWithPreview(ctx, s, names, all, risks, options)
 	} else {
 		for _, name := range slices.Sorted(maps.Keys(risks)) {

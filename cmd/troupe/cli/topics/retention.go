@@ -48,8 +48,16 @@ func noteRisks(s *cli.Session, name string, risks []string) {
 	}
 }
 
-// alterTopicsWithPreview prints the records that the valid changes delete. Unless o only validates,
-// it then applies these changes to the topics that are still as previewed.
+// noteAddedOverrides prints the values that the deletion protection adds to a topic, if any.
+func noteAddedOverrides(s *cli.Session, topic string, added map[string]string) {
+	if len(added) > 0 {
+		s.Notef("%s: %s", cli.Sanitize(topic), cli.Sanitize(configdef.DescribeAddedOverrides(added)))
+	}
+}
+
+// alterTopicsWithPreview prints the records that the valid changes delete if there are risks, and
+// the values that the deletion protection adds. Unless o only validates, it then applies these
+// changes to the topics that are still as previewed.
 func alterTopicsWithPreview(
 	ctx context.Context, s *cli.Session, names []string, changes []kadm.AlterConfig, risks map[string][]string,
 	o adminclient.AlterOptions,
@@ -63,9 +71,14 @@ func alterTopicsWithPreview(
 	}
 
 	valid := slices.DeleteFunc(slices.Clone(all), func(c *adminclient.TopicChange) bool { return c.Err != nil })
-	s.Admin.CountCleanup(ctx, valid...)
+	if len(risks) > 0 {
+		s.Admin.CountCleanup(ctx, valid...)
+		for _, c := range valid {
+			noteRisks(s, c.Topic, append(risks[c.Topic], DescribeCleanup(c)...))
+		}
+	}
 	for _, c := range valid {
-		noteRisks(s, c.Topic, append(risks[c.Topic], DescribeCleanup(c)...))
+		noteAddedOverrides(s, c.Topic, c.Added)
 	}
 
 	if !o.ValidateOnly && len(valid) > 0 {
