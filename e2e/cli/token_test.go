@@ -74,7 +74,7 @@ func testTokensOfOtherUsers(s shell) {
 		expect{line: "token list --format json", out: "[]"},
 	)
 	s.checkCommands(
-		expect{line: "user set-password alice", in: "secret\n"},
+		expect{line: "user create alice", in: "secret\n"},
 		expect{line: "user delete alice --yes", err: "log in as another user", code: 1},
 	)
 	anonymous := shell{t: s.t, cluster: s.cluster}

@@ -24,6 +24,12 @@ type Token struct {
 	// PlainUsers lists the user names of the owner and the requester if a users file or JAAS entry
 	// defined them at the token's creation. A node rejects the token unless it knows these users.
 	PlainUsers []string `json:"PlainUsers,omitempty"`
+	// PlainDigests has a keyed digest of each password that the PlainUsers had at that time, which
+	// distinguishes them from later users with the same names. If it is empty, the names suffice.
+	PlainDigests [][]byte `json:"PlainDigests,omitempty"`
+	// UserEpochs has the Image.UserEpoch of the owner and the requester, by user name, if they were
+	// SCRAM users at that time.
+	UserEpochs map[string]uint64 `json:"UserEpochs,omitempty"`
 
 	Unknown Unknown `json:"-"`
 }
@@ -38,6 +44,17 @@ const (
 
 // IsValidAt reports whether the token is unexpired at now, in Unix milliseconds.
 func (t *Token) IsValidAt(now int64) bool { return now <= t.Expires && now <= t.MaxExpiry }
+
+// HasDeletedUser reports whether a user in UserEpochs was deleted, even if its name is in use again.
+// userEpoch is like Image.UserEpoch.
+func (t *Token) HasDeletedUser(userEpoch func(user string) (uint64, bool)) bool {
+	for user, epoch := range t.UserEpochs {
+		if current, exists := userEpoch(user); !exists || current != epoch {
+			return true
+		}
+	}
+	return false
+}
 
 // Involves reports whether the principal is the token's requester, owner or a renewer.
 func (t *Token) Involves(principal string) bool {

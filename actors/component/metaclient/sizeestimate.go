@@ -177,8 +177,16 @@ func credentialSize(c metadata.Credential) int {
 }
 
 func tokenSize(t metadata.Token) int {
-	return entityBytes + jsonStringSize(t.ID) + jsonStringSize(t.Owner) + jsonStringSize(t.Requester) +
+	n := entityBytes + jsonStringSize(t.ID) + jsonStringSize(t.Owner) + jsonStringSize(t.Requester) +
 		sum(t.Renewers, jsonStringSize) + sum(t.PlainUsers, jsonStringSize)
+
+	for _, digest := range t.PlainDigests {
+		n += len(`"PlainDigests":["",],`) + base64.StdEncoding.EncodedLen(len(digest))
+	}
+	for user := range t.UserEpochs {
+		n += len(`"UserEpochs":{:18446744073709551615},`) + jsonStringSize(user)
+	}
+	return n
 }
 
 // jsonStringSize returns the encoded size of s, including quotes and a separator.

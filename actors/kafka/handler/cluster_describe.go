@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/troupe-mq/troupe/actors/component/clusterinfo"
 	"github.com/troupe-mq/troupe/actors/monitoring/traffic"
 )
 
@@ -15,7 +16,8 @@ const brokerEndpointType = 1
 
 // describeCluster handles DescribeCluster (KIP-700). It returns the cluster ID and the brokers. As
 // on a Kafka broker, a request for controller endpoints (version 1 and later) fails with
-// MISMATCHED_ENDPOINT_TYPE. A request with traffic.Tag also receives a traffic report.
+// MISMATCHED_ENDPOINT_TYPE. A request with traffic.Tag or clusterinfo.LoginTag also receives that
+// report.
 func describeCluster(c *Call) {
 	request := c.Body.(*kmsg.DescribeClusterRequest)
 	r := request.ResponseKind().(*kmsg.DescribeClusterResponse)
@@ -50,6 +52,10 @@ func describeCluster(c *Call) {
 		r.Brokers = append(r.Brokers, b)
 	}
 
+	if query, found := clusterinfo.FindLoginTag(&request.UnknownTags); found {
+		c.Go(func() { c.respondWithLogins(r, query) })
+		return
+	}
 	if query := traffic.FindTag(&request.UnknownTags); query != nil {
 		c.Go(func() { c.respondWithTraffic(r, query) })
 		return

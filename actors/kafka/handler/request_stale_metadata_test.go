@@ -330,6 +330,45 @@ func TestDelegationTokenRecordsPlainUsers(t *testing.T) {
 	}
 }
 
+// interruptedCluster calls beforeToken when a token is about to be committed.
+type interruptedCluster struct {
+	Cluster
+	beforeToken func()
+}
+
+func (c interruptedCluster) Submit(ctx context.Context, command metadata.Command) (metadata.Result, error) {
+	if command.AlterTokens != nil && len(command.AlterTokens.Create) > 0 {
+		c.beforeToken()
+	}
+	return c.Cluster.Submit(ctx, command)
+}
+
+func TestDelegationTokenDoesNotSurviveConcurrentDeletion(t *testing.T) {
+	current := &limitedCluster{newFakeCluster(t, 3), 1000}
+	stale := newStaleCluster(current)
+	alter := func(request *kmsg.AlterUserSCRAMCredentialsRequest) {
+		r := callHandler[*kmsg.AlterUserSCRAMCredentialsResponse](t, current, alterUserSCRAMCredentials, request)
+		if code := r.Results[0].ErrorCode; code != 0 {
+			t.Errorf("altering the user: got error code %d", code)
+		}
+	}
+	alter(&kmsg.AlterUserSCRAMCredentialsRequest{Upsertions: []kmsg.AlterUserSCRAMCredentialsRequestUpsertion{
+		{Name: "bob", Mechanism: 1, Iterations: 4096, Salt: make([]byte, 16), SaltedPassword: make([]byte, 32)},
+	}})
+
+	deleteUser := func() {
+		alter(&kmsg.AlterUserSCRAMCredentialsRequest{
+			Deletions: []kmsg.AlterUserSCRAMCredentialsRequestDeletion{{Name: "bob", Mechanism: 1}},
+		})
+	}
+	created := callHandler[*kmsg.CreateDelegationTokenResponse](t, tokenCluster{interruptedCluster{stale, deleteUser}},
+		withAuthenticatedSession(t, createDelegationToken),
+		&kmsg.CreateDelegationTokenRequest{OwnerPrincipalType: new("User"), OwnerPrincipalName: new("bob")})
+	if tokens := current.Image().Tokens; created.ErrorCode == 0 || len(tokens) > 0 {
+		t.Errorf("got error code %d and tokens %v, want an error and no token", created.ErrorCode, tokens)
+	}
+}
+
 func TestDelegationTokenFoundOnStaleNode(t *testing.T) {
 	current := &limitedCluster{newFakeCluster(t, 3), 1000}
 	second, third, fourth := tokenCluster{newStaleCluster(current)}, tokenCluster{newStaleCluster(current)},

@@ -116,10 +116,48 @@ func createDelegationToken(c *Call) {
 	c.Go(func() {
 		ctx, cancel := c.contextWithTimeout(alterTimeoutMS)
 		defer cancel()
-		respond(submitCommand(ctx, c.Cluster, metadata.Command{
-			AlterTokens: &metadata.AlterTokens{Create: []metadata.Token{t}},
-		}))
+		respond(c.commitToken(ctx, t))
 	})
+}
+
+var errTokenUserDeleted = protocol.Errorf(kerr.DelegationTokenRequestNotAllowed,
+	"The token's owner or requester was deleted")
+
+// commitToken binds a new token to the current credentials of its owner and requester, and commits it.
+func (c *Call) commitToken(ctx context.Context, t metadata.Token) error {
+	if err := syncMetadata(ctx, c.Cluster); err != nil {
+		return err
+	}
+	security := c.Cluster.ListenerSecurity()
+	security.ReloadUsers()
+
+	owner, _ := authz.ParsePrincipal(t.Owner)
+	epochs := make(map[string]uint64)
+	for _, user := range []string{owner.Name, c.Principal().Name} {
+		security.BindPlainUser(&t, user)
+		if epoch, exists := c.Cluster.Image().UserEpoch(user); exists {
+			epochs[user] = epoch
+			t.UserEpochs = epochs
+		}
+	}
+
+	// A requester that was deleted before this point has no credential to bind.
+	if c.Connection.Session.CheckRevoked() != nil {
+		return errTokenUserDeleted
+	}
+
+	alter := func(change metadata.AlterTokens) error {
+		return submitCommand(ctx, c.Cluster, metadata.Command{AlterTokens: &change})
+	}
+	if err := alter(metadata.AlterTokens{Create: []metadata.Token{t}}); err != nil {
+		return err
+	}
+
+	// A deletion that has committed in the meantime did not find the token.
+	if t.HasDeletedUser(c.Cluster.Image().UserEpoch) {
+		return cmp.Or(alter(metadata.AlterTokens{Delete: []string{t.ID}}), error(errTokenUserDeleted))
+	}
+	return nil
 }
 
 // newToken validates a CreateDelegationToken request and builds the token. t.Owner is set even on
@@ -140,9 +178,6 @@ func (c *Call) newToken(request *kmsg.CreateDelegationTokenRequest) (t metadata.
 		principalTypes = append(principalTypes, r.PrincipalType)
 		t.Renewers = append(t.Renewers, authz.Principal{Type: r.PrincipalType, Name: r.PrincipalName}.String())
 	}
-
-	// This must precede the check of the session, which then detects a concurrent removal of its user.
-	t.PlainUsers = c.Cluster.ListenerSecurity().PlainUsers(owner.Name, c.Principal().Name)
 
 	err = c.checkTokenRequestsAllowed()
 	switch {

@@ -86,8 +86,8 @@ func alterUserSCRAMCredentials(c *Call) {
 		ctx, cancel := c.contextWithTimeout(alterTimeoutMS)
 		defer cancel()
 
-		// Another node may just have created the credential.
-		if rejected == nil && len(request.Deletions) > 0 {
+		// Another node may just have created the user, which affects deletions and tokens.
+		if rejected == nil && (len(request.Deletions) > 0 || len(c.Cluster.Image().Tokens) > 0) {
 			rejected = syncMetadata(ctx, c.Cluster)
 		}
 
@@ -112,26 +112,52 @@ func alterUserSCRAMCredentials(c *Call) {
 }
 
 // commitCredentials commits command, and deletes the delegation tokens of the users that it
-// deletes.
+// deletes or whose names it reuses.
 //
 // The tokens go first, because a client cannot repeat the deletion of a user that no longer exists.
 // The second pass finds the tokens that the users created in the meantime.
 func (c *Call) commitCredentials(ctx context.Context, command *metadata.AlterCredentials) error {
-	deleteTokens := func() error {
-		ids := tokensOfDeletedUsers(c.Cluster.Image(), command)
+	deleteTokens := func(ids []string) error {
 		if len(ids) == 0 {
 			return nil
 		}
 		return submitCommand(ctx, c.Cluster, metadata.Command{AlterTokens: &metadata.AlterTokens{Delete: ids}})
 	}
 
-	if err := deleteTokens(); err != nil {
+	ended := slices.Concat(tokensOfDeletedUsers(c.Cluster.Image(), command), c.tokensOfReusedNames(command))
+	if err := deleteTokens(ended); err != nil {
 		return err
 	}
 	if err := submitCommand(ctx, c.Cluster, metadata.Command{AlterCredentials: command}); err != nil {
 		return err
 	}
-	return deleteTokens()
+	return deleteTokens(tokensOfDeletedUsers(c.Cluster.Image(), command))
+}
+
+// tokensOfReusedNames returns the sorted IDs of the tokens of removed PLAIN users whose names command
+// gives to new SCRAM users. A PLAIN user that still exists is moving to SCRAM, and retains its tokens.
+func (c *Call) tokensOfReusedNames(command *metadata.AlterCredentials) (ids []string) {
+	image := c.Cluster.Image()
+	newUsers := make(map[string]bool)
+	for _, credential := range command.Set {
+		if _, exists := image.UserEpoch(credential.User); !exists {
+			newUsers[credential.User] = true
+		}
+	}
+	if len(newUsers) == 0 || len(image.Tokens) == 0 {
+		return nil
+	}
+
+	security := c.Cluster.ListenerSecurity()
+	security.ReloadUsers()
+	for id, t := range image.Tokens {
+		isReused := func(user string) bool { return newUsers[user] && !security.HasPlainUser(&t, user) }
+		if slices.ContainsFunc(t.PlainUsers, isReused) {
+			ids = append(ids, id)
+		}
+	}
+	slices.Sort(ids)
+	return ids
 }
 
 // tokensOfDeletedUsers returns the sorted IDs of the tokens whose owner or requester loses its last

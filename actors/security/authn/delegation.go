@@ -2,6 +2,7 @@ package authn
 
 import (
 	"crypto/hmac"
+	"crypto/sha256"
 	"crypto/sha512"
 	"encoding/base64"
 	"slices"
@@ -23,12 +24,12 @@ func DelegationSecret(key, id string) []byte {
 
 // delegationTokens derives SCRAM credentials for delegation tokens.
 type delegationTokens struct {
-	users       Users
-	isPlainUser func(name string) bool
-	key         string // delegation.token.secret.key; empty disables tokens
-	now         func() time.Time
-	clusterTime func() time.Time
-	decoys      *sasl.Decoys
+	users        Users
+	hasPlainUser func(t *metadata.Token, user string) bool // see Security.HasPlainUser
+	key          string                                    // delegation.token.secret.key; empty disables tokens
+	now          func() time.Time
+	clusterTime  func() time.Time
+	decoys       *sasl.Decoys
 
 	mu sync.Mutex
 	// credentials caches derived credentials, which take milliseconds to compute.
@@ -81,17 +82,48 @@ func (d *delegationTokens) credential(mech sasl.Scram, id string) sasl.Credentia
 // lookupValid returns a token and reports whether it is currently valid.
 func (d *delegationTokens) lookupValid(id string) (metadata.Token, bool) {
 	t, ok := d.users.Token(id)
-	return t, ok && t.IsValidAt(d.clusterTime().UnixMilli()) && !slices.ContainsFunc(t.PlainUsers, d.isRemoved)
+	if !ok || !t.IsValidAt(d.clusterTime().UnixMilli()) || t.HasDeletedUser(d.users.UserEpoch) {
+		return t, false
+	}
+
+	// The token of a removed PLAIN user is only rejected, not deleted, because this node's file may be
+	// out of date. A SCRAM user with that name is the same user, because its creation would otherwise
+	// have deleted the token.
+	isRemoved := func(user string) bool {
+		_, isScramUser := d.users.UserEpoch(user)
+		return !isScramUser && !d.hasPlainUser(&t, user)
+	}
+	return t, !slices.ContainsFunc(t.PlainUsers, isRemoved)
 }
 
-// isRemoved reports whether a PLAIN user was removed without becoming a SCRAM user. Its tokens are
-// only rejected, not deleted, because this node's configuration may be out of date.
-func (d *delegationTokens) isRemoved(user string) bool {
-	if d.isPlainUser(user) {
-		return false
+// BindPlainUser makes t depend on the user's current PLAIN passwords, if it has any. t must have its
+// ID.
+func (s *Security) BindPlainUser(t *metadata.Token, user string) {
+	if digests := s.plainDigests(t.ID, user); len(digests) > 0 && !slices.Contains(t.PlainUsers, user) {
+		t.PlainUsers = append(t.PlainUsers, user)
+		t.PlainDigests = append(t.PlainDigests, digests...)
 	}
-	_, isScramUser := d.users.UserEpoch(user)
-	return !isScramUser
+}
+
+// HasPlainUser reports whether a user in t.PlainUsers still has a password to which t is bound.
+func (s *Security) HasPlainUser(t *metadata.Token, user string) bool {
+	return slices.ContainsFunc(s.plainDigests(t.ID, user), func(current []byte) bool {
+		isCurrent := func(bound []byte) bool { return hmac.Equal(bound, current) }
+		return len(t.PlainDigests) == 0 || slices.ContainsFunc(t.PlainDigests, isCurrent)
+	})
+}
+
+// plainDigests returns a digest of each PLAIN password of the user. The key is not part of the
+// metadata, so the stored digests do not permit guessing the passwords.
+func (s *Security) plainDigests(tokenID, user string) (digests [][]byte) {
+	for _, source := range s.plainSources {
+		for _, password := range source.users()[user] {
+			m := hmac.New(sha256.New, []byte(s.delegationTokens.key))
+			m.Write(slices.Concat(password[:], []byte(tokenID+":"+user)))
+			digests = append(digests, m.Sum(nil))
+		}
+	}
+	return digests
 }
 
 // account returns the accountCheck of a token.

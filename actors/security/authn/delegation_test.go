@@ -5,9 +5,9 @@ import (
 	"math"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
-	"github.com/troupe-mq/troupe/actors/security/filewatch"
 	"github.com/troupe-mq/troupe/protocol/configdef"
 	"github.com/troupe-mq/troupe/protocol/sasl"
 	"github.com/troupe-mq/troupe/raft/metadata"
@@ -24,14 +24,15 @@ func (u *tokenUsers) Token(id string) (metadata.Token, bool) {
 	return t, ok
 }
 
-func TestDelegationTokenEndsWithPlainUser(t *testing.T) {
+func TestDelegationTokenEndsWithUser(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "users")
 	writeUsers := func(text string) {
 		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
 	}
-	writeUsers("alice:secret\npat:secret\nsam:secret\n")
+	const original = "alice:secret\npat:secret\nray:secret\nsam:secret\n"
+	writeUsers(original)
 	users := &tokenUsers{tokens: map[string]metadata.Token{}}
 	users.credentials = map[sasl.Scram]sasl.Credential{}
 	s, err := New(Options{
@@ -47,27 +48,50 @@ func TestDelegationTokenEndsWithPlainUser(t *testing.T) {
 	}{
 		{"removed owner", "pat", "sam", false},
 		{"removed requester", "sam", "pat", false},
+		{"reused name", "ray", "sam", false},
 		{"remaining user", "sam", "sam", true},
 		{"user moved to SCRAM", "alice", "alice", true},
 		{"certificate", "CN=bob", "CN=bob", true},
+		{"removed owner without digests", "pat", "sam", false},
+		{"other password without digests", "ray", "sam", true},
 	}
 	for _, c := range cases {
-		users.tokens[c.id] = metadata.Token{
-			Owner: "User:" + c.owner, Expires: math.MaxInt64, MaxExpiry: math.MaxInt64,
-			PlainUsers: s.PlainUsers(c.owner, c.requester),
+		token := metadata.Token{ID: c.id, Owner: "User:" + c.owner, Expires: math.MaxInt64, MaxExpiry: math.MaxInt64}
+		s.BindPlainUser(&token, c.owner)
+		s.BindPlainUser(&token, c.requester)
+		if strings.HasSuffix(c.id, "without digests") {
+			token.PlainDigests = nil
+		}
+		users.tokens[c.id] = token
+	}
+
+	check := func(id string, want bool) {
+		t.Helper()
+		_, canLogIn := s.Web().DelegationOwner(id, base64.StdEncoding.EncodeToString(DelegationSecret("key", id)))
+		if keepsSession := s.delegationTokens.account(id)(); canLogIn != want || keepsSession != want {
+			t.Errorf("%s: got login %t and session %t, want %t", id, canLogIn, keepsSession, want)
 		}
 	}
 
 	users.setPassword(t, sasl.ScramSHA512, "secret")
-	writeUsers("sam:secret\n")
-	for _, watched := range s.watched {
-		filewatch.ReloadAndLog(s.options.Logger, watched, nil)
+	writeUsers("sam:secret\nsam:next\nray:other\n")
+	s.ReloadUsers()
+	for _, c := range cases {
+		check(c.id, c.wantValid)
 	}
 
+	// A file that was wrong for a moment ends no token.
+	writeUsers(original)
+	s.ReloadUsers()
 	for _, c := range cases {
-		_, canLogIn := s.Web().DelegationOwner(c.id, base64.StdEncoding.EncodeToString(DelegationSecret("key", c.id)))
-		if keepsSession := s.delegationTokens.account(c.id)(); canLogIn != c.wantValid || keepsSession != c.wantValid {
-			t.Errorf("%s: got login %t and session %t, want %t", c.id, canLogIn, keepsSession, c.wantValid)
-		}
+		check(c.id, true)
 	}
+
+	users.tokens["SCRAM"] = metadata.Token{
+		Owner: "User:alice", Expires: math.MaxInt64, MaxExpiry: math.MaxInt64,
+		UserEpochs: map[string]uint64{"alice": users.epoch},
+	}
+	check("SCRAM", true)
+	users.epoch++ // The user is deleted and created again.
+	check("SCRAM", false)
 }

@@ -23,6 +23,7 @@ type Listener struct {
 	MaxBytes int
 
 	security           *Security
+	requestsClientCert bool // ssl.client.auth is requested or required
 	requiresClientCert bool // ssl.client.auth is required
 	rules              rules
 	mechanisms         []mechanism   // in the order of the settings
@@ -82,6 +83,7 @@ func (l *Listener) configureTLS(in listenerSettings) error {
 		return err
 	}
 	l.TLS = &tls.Config{MinVersion: tls.VersionTLS12, GetConfigForClient: source.configForClient}
+	l.requestsClientCert = clientAuth != "none"
 	l.requiresClientCert = clientAuth == "required"
 
 	if i := source.Get(); l.security.options.Now().After(i.NotAfter) {

@@ -4,6 +4,8 @@ import (
 	"encoding/asn1"
 	"encoding/hex"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 )
 
@@ -23,9 +25,35 @@ type rawAttribute struct {
 // rawSet is a relative distinguished name, which usually has one attribute.
 type rawSet []rawAttribute
 
-// formatSubject formats a certificate subject like Java's X500Principal.getName (RFC 2253), as
+// mapSubject returns the user name of a client certificate with the given DER-encoded subject.
+func (l *Listener) mapSubject(rawSubject []byte) (string, error) {
+	name, err := FormatSubject(rawSubject)
+	if err != nil {
+		return "", err
+	}
+	return l.rules.apply(name)
+}
+
+// CertificateUsers returns the distinct user names that the listeners give to a client certificate
+// with the given DER-encoded subject, in sorted order. It omits listeners that would not log in
+// such a client by its certificate.
+func (s *Security) CertificateUsers(rawSubject []byte) (names []string) {
+	for _, l := range append(slices.Collect(maps.Values(s.listeners)), s.web.listener) {
+		if !l.requestsClientCert || l.Protocol.SASL() {
+			continue
+		}
+		if name, err := l.mapSubject(rawSubject); err == nil {
+			names = append(names, name)
+		}
+	}
+
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+// FormatSubject formats a certificate subject like Java's X500Principal.getName (RFC 2253), as
 // Kafka's mapping rules and ACLs expect. pkix.Name is unsuitable because it reorders attributes.
-func formatSubject(rawSubject []byte) (string, error) {
+func FormatSubject(rawSubject []byte) (string, error) {
 	var raw []asn1.RawValue
 	if rest, err := asn1.Unmarshal(rawSubject, &raw); err != nil || len(rest) > 0 {
 		return "", fmt.Errorf("parse certificate subject: %v", err)

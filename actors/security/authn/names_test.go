@@ -25,11 +25,11 @@ func TestFormatSubjectMatchesJava(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got, err := formatSubject(raw); err != nil || got != want {
+		if got, err := FormatSubject(raw); err != nil || got != want {
 			t.Errorf("got %s, %v; want %s", got, err, want)
 		}
 	}
-	if name, err := formatSubject([]byte{0x30, 3, 1, 2, 3}); err == nil {
+	if name, err := FormatSubject([]byte{0x30, 3, 1, 2, 3}); err == nil {
 		t.Errorf("invalid subject: got %q, want an error", name)
 	}
 }
@@ -89,7 +89,7 @@ func FuzzNames(f *testing.F) {
 		if err != nil {
 			t.Skip() // cannot occur in a certificate
 		}
-		name, err := formatSubject(raw)
+		name, err := FormatSubject(raw)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -98,6 +98,6 @@ func FuzzNames(f *testing.F) {
 			!strings.HasPrefix(name, "CN=") || !strings.Contains(bare, ",O=") {
 			t.Errorf("CN %q and O %q formatted ambiguously as %q", cn, o, name)
 		}
-		_, _ = formatSubject(cn) // invalid input must not panic
+		_, _ = FormatSubject(cn) // invalid input must not panic
 	})
 }

@@ -1,7 +1,6 @@
 package authn
 
 import (
-	"bytes"
 	"crypto/sha256"
 	"crypto/subtle"
 	"errors"
@@ -11,10 +10,8 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/security/filewatch"
 	"github.com/troupe-mq/troupe/actors/security/preauth"
-	"github.com/troupe-mq/troupe/protocol/configdef"
 	"github.com/troupe-mq/troupe/protocol/jaas"
 	"github.com/troupe-mq/troupe/protocol/sasl"
-	"github.com/troupe-mq/troupe/protocol/textfile"
 )
 
 // passwords maps users to password digests. A user can have several during rotation, because
@@ -55,47 +52,65 @@ func (l *Listener) newPasswordVerifier(in listenerSettings) (passwordVerifier, e
 		return nil, err
 	}
 
-	files := filewatch.Files(in.text("sasl.plain.users.file"))
-	file, err := filewatch.New("SASL/PLAIN users file", files,
-		func(contents [][]byte) (*passwords, error) { return parseUsers(files, contents) })
-	if err != nil {
-		return nil, err
+	var sources []*plainSource
+	if len(configured) > 0 {
+		origin := "sasl.jaas.config"
+		if in.text(origin) == "" {
+			origin = in.text("sasl.jaas.file")
+		}
+		source := &plainSource{origin: origin, fixed: configured}
+		sources = append(sources, source)
+		l.security.plainSources = append(l.security.plainSources, source)
 	}
-	if len(files) > 0 {
-		l.security.watched = append(l.security.watched, file)
+	for _, path := range filewatch.Files(in.text("sasl.plain.users.file")) {
+		source, err := l.security.openUsersFile(path)
+		if err != nil {
+			return nil, err
+		}
+		sources = append(sources, source)
 	}
-	l.security.plainSources = append(l.security.plainSources, func(user string) bool {
-		return len(configured[user]) > 0 || len((*file.Get())[user]) > 0
-	})
 
 	return func(user, password string) accountCheck {
 		// This must precede the read of the credential; see scramAccount.
 		scramAccount := l.security.scramAccount(user)
-		switch { // A failure checks every source, so that timing does not reveal whether the user exists.
-		case configured.matches(user, password):
-			return permanentAccount
-		case file.Get().matches(user, password):
-			return func() bool { return len((*file.Get())[user]) > 0 }
-		case l.security.verifyScramPassword(user, password):
+
+		// A failure checks every source, so that timing does not reveal whether the user exists.
+		if slices.ContainsFunc(sources, func(s *plainSource) bool { return s.users().matches(user, password) }) {
+			return func() bool {
+				return slices.ContainsFunc(sources, func(s *plainSource) bool { return s.defines(user) })
+			}
+		}
+		if l.security.verifyScramPassword(user, password) {
 			return scramAccount
 		}
 		return nil
 	}, nil
 }
 
-// PlainUsers returns those of the names that a users file or JAAS entry of any listener defines.
-// s may be nil.
-func (s *Security) PlainUsers(names ...string) (defined []string) {
-	for _, name := range names {
-		if s != nil && s.isPlainUser(name) && !slices.Contains(defined, name) {
-			defined = append(defined, name)
-		}
-	}
-	return defined
+// plainSource is a users file or a JAAS entry.
+type plainSource struct {
+	origin string                      // a path, or the name of a setting
+	fixed  passwords                   // of a JAAS entry
+	file   *filewatch.Value[usersFile] // nil for a JAAS entry
 }
 
-func (s *Security) isPlainUser(name string) bool {
-	return slices.ContainsFunc(s.plainSources, func(defines func(string) bool) bool { return defines(name) })
+func (s *plainSource) users() passwords {
+	if s.file == nil {
+		return s.fixed
+	}
+	return s.file.Get().users
+}
+
+func (s *plainSource) defines(user string) bool { return len(s.users()[user]) > 0 }
+
+// PlainOrigins returns the users files and JAAS entries of all listeners that define the user.
+func (s *Security) PlainOrigins(user string) (origins []string) {
+	for _, source := range s.plainSources {
+		if source.defines(user) && !slices.Contains(origins, source.origin) {
+			origins = append(origins, source.origin)
+		}
+	}
+	return origins
 }
 
 // matches reports whether password is valid for user, using constant-time comparison.
@@ -139,58 +154,6 @@ func (s *Security) verifyScramPassword(user, password string) bool {
 	return slices.ContainsFunc(append(stored, missing...), func(mech sasl.Scram) bool {
 		return mech.VerifyPassword(s.credential(mech, user), password)
 	})
-}
-
-// parseUsers builds a password table from the contents of the named files of user:password lines.
-func parseUsers(names []string, contents [][]byte) (*passwords, error) {
-	all := passwords{}
-	for i, name := range names {
-		text, err := textfile.Decode(name, contents[i])
-		if err != nil {
-			return nil, err
-		}
-		users, err := ReadUsers(text)
-		if err != nil {
-			return nil, fmt.Errorf("%s: %w", name, err)
-		}
-
-		for _, u := range users {
-			all.add(u.Name, u.Password)
-		}
-	}
-	return &all, nil
-}
-
-// User is an entry in a users file.
-type User struct{ Name, Password string }
-
-// ReadUsers parses user:password lines, ignoring blank lines and lines that start with #. It also
-// ignores the spaces around a name or a password, which would otherwise lock the user out.
-func ReadUsers(text []byte) (all []User, err error) {
-	lineNumber := 0
-	for line := range bytes.Lines(text) {
-		lineNumber++
-		line := strings.TrimSpace(string(line))
-
-		if line == "" || strings.HasPrefix(line, "#") {
-			continue
-		}
-
-		user, password, _ := strings.Cut(line, ":")
-		user, password = strings.TrimSpace(user), strings.TrimSpace(password)
-		if user == "" || password == "" {
-			// omit the line, which may contain a password
-			return nil, fmt.Errorf("line %d is not user:password", lineNumber)
-		}
-
-		if configdef.Placeholder.MatchString(line) {
-			return nil, fmt.Errorf("line %d contains a config provider placeholder; specify the actual password",
-				lineNumber)
-		}
-
-		all = append(all, User{Name: user, Password: password})
-	}
-	return all, nil
 }
 
 // parseJAAS returns the users defined by user_NAME="PASSWORD" options, or nil if text has no

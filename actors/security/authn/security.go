@@ -71,9 +71,9 @@ type Security struct {
 	web              *Web
 	sources          []*listenerStores
 	watched          []filewatch.Reloader
-	plainSources     []func(user string) bool // report whether a listener's users file or JAAS entry has the user
-	keySets          []*keySet                // JWKS caches of remote issuers
-	jwtVerifiers     []*jwtVerifier           // of the listeners that enable OAUTHBEARER
+	plainSources     []*plainSource // of all listeners
+	keySets          []*keySet      // JWKS caches of remote issuers
+	jwtVerifiers     []*jwtVerifier // of the listeners that enable OAUTHBEARER
 	loginLimiter     loginLimiter
 	localDecoys      *sasl.Decoys // derived from a per-process secret
 	delegationTokens *delegationTokens
@@ -115,12 +115,12 @@ func New(o Options) (*Security, error) {
 	}
 
 	s.delegationTokens = &delegationTokens{
-		users:       o.Users,
-		isPlainUser: s.isPlainUser,
-		key:         s.settings[configdef.TokenSecret].Text(),
-		now:         o.Now,
-		clusterTime: o.ClusterTime,
-		decoys:      s.localDecoys,
+		users:        o.Users,
+		hasPlainUser: s.HasPlainUser,
+		key:          s.settings[configdef.TokenSecret].Text(),
+		now:          o.Now,
+		clusterTime:  o.ClusterTime,
+		decoys:       s.localDecoys,
 	}
 
 	for _, name := range o.Listeners {

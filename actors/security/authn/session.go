@@ -127,10 +127,7 @@ func (s *Session) OnTLSHandshake(c tls.ConnectionState) error {
 	}
 
 	if len(c.PeerCertificates) > 0 {
-		name, err := formatSubject(c.PeerCertificates[0].RawSubject)
-		if err == nil {
-			name, err = s.listener.rules.apply(name)
-		}
+		name, err := s.listener.mapSubject(c.PeerCertificates[0].RawSubject)
 		if err != nil {
 			return s.reject("TLS", fmt.Errorf("map certificate subject %.200s to a principal: %w",
 				c.PeerCertificates[0].Subject, err))

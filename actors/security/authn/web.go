@@ -139,10 +139,7 @@ func (w *Web) DelegationOwner(id, secret string) (authz.Principal, bool) {
 // AuthenticateCertificate maps a verified certificate to a principal using
 // ssl.principal.mapping.rules.
 func (w *Web) AuthenticateCertificate(c *x509.Certificate) (authz.Principal, error) {
-	name, err := formatSubject(c.RawSubject)
-	if err == nil {
-		name, err = w.listener.rules.apply(name)
-	}
+	name, err := w.listener.mapSubject(c.RawSubject)
 	if err != nil {
 		w.recordOutcome("TLS", "refused")
 		return authz.Anonymous, fmt.Errorf("map certificate subject %.200s to a principal: %w", c.Subject, err)

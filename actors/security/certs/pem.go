@@ -11,6 +11,8 @@ import (
 	"regexp"
 
 	"github.com/youmark/pkcs8"
+
+	"github.com/troupe-mq/troupe/protocol/textfile"
 )
 
 var (
@@ -147,4 +149,22 @@ func decryptKey(der []byte, password string) (key crypto.PrivateKey, err error) 
 		return nil, fmt.Errorf("decrypt private key with ssl.key.password: %w", err)
 	}
 	return key, nil
+}
+
+// ParseLeaf returns the first certificate of a PEM or DER file. It ignores private keys.
+func ParseLeaf(data []byte) (*x509.Certificate, error) {
+	if leaf, err := x509.ParseCertificate(data); err == nil {
+		return leaf, nil
+	}
+
+	blocks, err := decodePEM(textfile.Normalize(data))
+	if err != nil {
+		return nil, err
+	}
+	for _, block := range blocks {
+		if block.Type == "CERTIFICATE" {
+			return x509.ParseCertificate(block.Bytes)
+		}
+	}
+	return nil, errors.New("found no certificate in PEM or DER format")
 }

@@ -32,6 +32,7 @@ type Value[T any] struct {
 	files   []string
 	parse   func(contents [][]byte) (*T, error)
 	current atomic.Pointer[T]
+	failure atomic.Pointer[error] // see Err
 
 	mu         sync.Mutex
 	lastDigest [sha256.Size]byte // digest of the last contents loaded or rejected
@@ -56,6 +57,15 @@ func (v *Value[T]) SetValidator(f func(current, next *T) error) {
 
 // Get returns the current value.
 func (v *Value[T]) Get() *T { return v.current.Load() }
+
+// Err returns the reason why the files at the latest reload did not replace the value, or nil. It
+// never blocks.
+func (v *Value[T]) Err() error {
+	if err := v.failure.Load(); err != nil {
+		return *err
+	}
+	return nil
+}
 
 // Name returns the name passed to New.
 func (v *Value[T]) Name() string { return v.name }
@@ -96,6 +106,7 @@ func (v *Value[T]) Reload() (changed bool, err error) {
 
 	// Remember the invalid contents, so that the next poll does not report them again.
 	v.lastDigest = sum
+	v.failure.Store(new(err))
 	return false, fmt.Errorf("%s: %w", v.name, err)
 }
 
@@ -110,6 +121,7 @@ func (v *Value[T]) install(next *T) error {
 
 	v.rejected = nil
 	v.current.Store(next)
+	v.failure.Store(nil)
 	return nil
 }
 

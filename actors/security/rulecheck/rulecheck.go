@@ -79,11 +79,31 @@ var (
 // checkDistinguishedName rejects a certificate name in the display format of keytool or OpenSSL.
 // Removing the spaces is not enough, because these tools also quote and order the parts differently.
 func checkDistinguishedName(subject, name string) error {
-	if distinguishedName.MatchString(name) && spacedSeparator.MatchString(name) {
-		return cannotMatch(subject, name, "a certificate name has no spaces around its separators: "+
-			"write it in RFC 2253 format, such as CN=bob,OU=Sales,O=Acme")
+	if IsDistinguishedName(name) && spacedSeparator.MatchString(name) {
+		return cannotMatch(subject, name, "a certificate name has RFC 2253 format, in which OpenSSL's default "+
+			"order is reversed: pass the certificate file to --allow or --deny of `troupe acl`, or copy the name from "+
+			"`openssl x509 -noout -subject -nameopt RFC2253 -in FILE`")
 	}
 	return nil
+}
+
+// IsDistinguishedName reports whether a user name starts like a certificate's subject.
+func IsDistinguishedName(name string) bool { return distinguishedName.MatchString(name) }
+
+// SuperUser returns an error with the correct spelling if an entry of super.users cannot match.
+func SuperUser(principal string) error {
+	principalType, name, hasType := cutType(principal)
+	switch {
+	case hasType && principalType != "User" && principalType != "Group":
+		return cannotMatch("principal", principal, "its type must be User or Group")
+	case hasType && (name == "" || strings.HasSuffix(name, wildcard)):
+		return cannotMatch("principal", principal, "super.users has no wildcards: name each user or group")
+	case strings.Contains(name, " #"):
+		return cannotMatch("principal", principal, "the comment is part of the name: move it to its own line")
+	case strings.Contains(name, ",") && !IsDistinguishedName(name):
+		return cannotMatch("principal", principal, "a comma is part of the name: write User:alice;User:bob")
+	}
+	return checkPrincipal(principal)
 }
 
 func checkHost(host string) error {

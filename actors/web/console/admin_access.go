@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/troupe-mq/troupe/actors/client/adminclient"
 	"github.com/troupe-mq/troupe/actors/security/authz"
 	"github.com/troupe-mq/troupe/actors/security/rulecheck"
 )
@@ -217,7 +218,21 @@ func changePassword(ctx context.Context, client *userClient, r *http.Request) (s
 	if err != nil {
 		return "", err
 	}
-	return setPassword(ctx, client, r, name, credentials)
+
+	plain, err := client.FindPlainUsers(ctx, name)
+	if err != nil {
+		return "", err
+	}
+	next, err := setPassword(ctx, client, r, name, credentials)
+	return next, cmp.Or(err, checkRevoked(plain, name, "changed"))
+}
+
+// checkRevoked returns an error if the user retains a PLAIN password after a successful action.
+func checkRevoked(plain adminclient.PlainUsers, name, action string) error {
+	if err := plain.CheckRevoked(name); err != nil {
+		return conflict(fmt.Sprintf("the SCRAM password was %s, but %v", action, err))
+	}
+	return nil
 }
 
 func deleteUserForm(_ context.Context, _ *userClient, r *http.Request) (*adminForm, error) {
@@ -242,6 +257,11 @@ func deleteUser(ctx context.Context, client *userClient, r *http.Request) (strin
 			"of its passwords are deleted: log in as another user")
 	}
 
+	plain, err := client.FindPlainUsers(ctx, name)
+	if err != nil {
+		return "", err
+	}
+
 	for _, c := range credentials {
 		results, err := client.AlterUserSCRAMs(ctx, []kadm.DeleteSCRAM{{User: name, Mechanism: c.Mechanism}}, nil)
 		err = cmp.Or(err, withBrokerMessage(results[name].Err, results[name].ErrMessage))
@@ -250,5 +270,5 @@ func deleteUser(ctx context.Context, client *userClient, r *http.Request) (strin
 		}
 	}
 
-	return accessURL, nil
+	return accessURL, checkRevoked(plain, name, "deleted")
 }

@@ -3,6 +3,7 @@ package apply
 import (
 	"context"
 	"errors"
+	"maps"
 	"net"
 	"slices"
 
@@ -45,13 +46,17 @@ func (p *plan) diffUsers(ctx context.Context) error {
 		p.samePasswords = make(map[string]bool)
 	}
 	updates := make(map[phase]batches[[]kadm.UpsertSCRAM])
+	var revoked []string // users whose password is replaced or deleted
 	for i, u := range p.file.Users {
 		if compared[i] != nil {
 			p.diffUser(u, compared[i], updates)
 		}
+		if len(compared[i][credentialDifferent]) > 0 {
+			revoked = append(revoked, u.Name)
+		}
 		delete(current, u.Name)
 	}
-	if slices.ContainsFunc(compared, func(c comparison) bool { return len(c[credentialDifferent]) > 0 }) {
+	if len(revoked) > 0 {
 		p.warnf("%s", security.OpenConnectionsNote)
 	}
 	for _, at := range []phase{phaseAdd, phaseOwnPassword} {
@@ -60,10 +65,29 @@ func (p *plan) diffUsers(ctx context.Context) error {
 		}
 	}
 
-	if !p.prunes("users") {
+	if p.prunes("users") {
+		if err := p.pruneUsers(current); err != nil {
+			return err
+		}
+		revoked = append(revoked, slices.Sorted(maps.Keys(current))...)
+	}
+	return p.warnOfPlainUsers(ctx, revoked)
+}
+
+// warnOfPlainUsers names the users that retain a PLAIN password. A failure would prevent the
+// remaining steps, which can also revoke access.
+func (p *plan) warnOfPlainUsers(ctx context.Context, users []string) error {
+	if len(users) == 0 {
 		return nil
 	}
-	return p.pruneUsers(current)
+
+	return p.withTimeout(ctx, func(ctx context.Context) error {
+		remaining, err := security.FindPlainUsers(ctx, p.session, users...)
+		for _, warning := range remaining {
+			p.warnf("%v", warning)
+		}
+		return err
+	})
 }
 
 func (p *plan) pruneUsers(unlisted kadm.DescribedUserSCRAMs) error {

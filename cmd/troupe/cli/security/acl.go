@@ -158,7 +158,11 @@ func (a *ACLSpec) ACLs() ([]acls.ACL, error) {
 }
 
 // toFilters converts the flags to ACL filters in which unspecified fields match anything.
-func (a *ACLSpec) toFilters() ([]acls.ACL, error) {
+func (a *ACLSpec) toFilters(ctx context.Context, session *cli.Session) ([]acls.ACL, error) {
+	if err := a.resolveCertificates(ctx, session); err != nil {
+		return nil, err
+	}
+
 	s, err := a.toSet()
 	if len(s.Subjects) == 0 {
 		s.Subjects = acls.Subjects(kmsg.ACLPermissionTypeAny, nil, a.Hosts)
@@ -174,7 +178,7 @@ func aclListCommand(t *cli.Tool) *cobra.Command {
 		Short:   "List ACLs that match the given filters",
 		Args:    cobra.NoArgs,
 		RunE: t.WithSession(func(ctx context.Context, s *cli.Session, _ []string) error {
-			filters, err := r.toFilters()
+			filters, err := r.toFilters(ctx, s)
 			if err != nil {
 				return err
 			}
@@ -203,6 +207,10 @@ func aclCreateCommand(t *cli.Tool) *cobra.Command {
 		Args:    cobra.NoArgs,
 		Example: "  troupe acl create --allow alice --operation read,describe --topic orders --group billing",
 		RunE: t.WithSession(func(ctx context.Context, s *cli.Session, _ []string) error {
+			r.noteTypedSubjects(s)
+			if err := r.resolveCertificates(ctx, s); err != nil {
+				return err
+			}
 			all, err := r.ACLs()
 			if err != nil {
 				return err
@@ -249,7 +257,7 @@ func aclDeleteCommand(t *cli.Tool) *cobra.Command {
 		Use: "delete", Aliases: []string{"rm"}, Short: "Delete ACLs that match the given filters", Args: cobra.NoArgs,
 		Example: "  troupe acl delete --allow alice            # preview the matching ACLs\n  troupe acl delete --allow alice --yes",
 		RunE: t.WithSession(func(ctx context.Context, s *cli.Session, _ []string) error {
-			filters, err := r.toFilters()
+			filters, err := r.toFilters(ctx, s)
 			if err != nil {
 				return err
 			}

@@ -65,3 +65,19 @@ func alterInRounds[T any](results []cli.Result, byUser [][]T, submit func([]T) (
 		}
 	}
 }
+
+// FindPlainUsers is like adminclient.Client.FindPlainUsers, but warns of the unchecked brokers. It
+// returns a Failure for each user that would retain a PLAIN password.
+func FindPlainUsers(ctx context.Context, s *cli.Session, users ...string) (remaining []error, err error) {
+	found, err := s.Admin.FindPlainUsers(ctx, users...)
+	for _, unchecked := range found.Unchecked {
+		s.Notef("%s", cli.Sanitize(unchecked.Error()))
+	}
+
+	for _, user := range users {
+		if err := found.CheckRevoked(user); err != nil {
+			remaining = append(remaining, cli.Failf("%s", cli.Sanitize(err.Error())))
+		}
+	}
+	return remaining, err
+}

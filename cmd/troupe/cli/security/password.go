@@ -20,11 +20,13 @@ const OpenConnectionsNote = "open connections and delegation tokens outlive a pa
 // passwordChange sets a user's SCRAM password.
 type passwordChange struct {
 	upsert          kadm.UpsertSCRAM
+	isReplacement   bool // the caller expects the user to have a password
 	singleMechanism bool // leave the user's other mechanisms unchanged
 	exactIterations bool // allow fewer iterations than the existing credential
 }
 
-// run sets the password and warns about mechanisms for which the old password remains valid.
+// run sets the password and warns about mechanisms for which the old password remains valid. It then
+// fails if the user retains a PLAIN password, unless it has created a user that is moving to SCRAM.
 func (p passwordChange) run(ctx context.Context, s *cli.Session, a cli.Approval) error {
 	users, err := s.Admin.DescribeUserSCRAMs(ctx, p.upsert.User)
 	err = cmp.Or(err, users[p.upsert.User].Err)
@@ -40,9 +42,16 @@ func (p passwordChange) run(ctx context.Context, s *cli.Session, a cli.Approval)
 		}
 		a.AutoApprove()
 	}
+
+	var remaining []error
+	if p.isReplacement || !isNew {
+		if remaining, err = FindPlainUsers(ctx, s, p.upsert.User); err != nil {
+			return err
+		}
+	}
 	if a.PlanOnly() {
 		plan := cli.IfElse(isNew, "would be created", "already exists; the password would be replaced")
-		return errors.Join(s.PrintResults([]cli.Result{{Name: p.upsert.User, Result: plan}}), a.FinishPlan())
+		return errors.Join(s.PrintOutcome(a, cli.Result{Name: p.upsert.User, Result: plan}), errors.Join(remaining...))
 	}
 
 	var results kadm.AlteredUserSCRAMs
@@ -63,7 +72,7 @@ func (p passwordChange) run(ctx context.Context, s *cli.Session, a cli.Approval)
 	if !isNew && results.Ok() {
 		s.Notef("%s", OpenConnectionsNote)
 	}
-	return s.PrintResults(userResults(results, "password set"))
+	return errors.Join(s.PrintResults(userResults(results, "password set")), errors.Join(remaining...))
 }
 
 // planUpserts returns the credentials to write, given the user's existing credentials.

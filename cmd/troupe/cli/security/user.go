@@ -97,13 +97,14 @@ func userCreateCommand(t *cli.Tool) *cobra.Command {
 
 			return t.WithSession(func(ctx context.Context, s *cli.Session, args []string) error {
 				to := kadm.UpsertSCRAM{User: args[0], Mechanism: m, Iterations: iterations, Password: password}
-				if c.CalledAs() == "set-password" {
-					a.AutoApprove()
-				}
 				change := passwordChange{
 					upsert:          to,
+					isReplacement:   c.CalledAs() == "set-password",
 					singleMechanism: c.Flags().Changed("mechanism"),
 					exactIterations: c.Flags().Changed("iterations"),
+				}
+				if change.isReplacement {
+					a.AutoApprove()
 				}
 				return change.run(ctx, s, a)
 			})(c, args)
@@ -174,6 +175,11 @@ func userDeleteCommand(t *cli.Tool) *cobra.Command {
 					"before its delegation tokens are expired: log in as another user", cli.Sanitize(self.User))
 			}
 
+			remaining, err := FindPlainUsers(ctx, s, args...)
+			if err != nil {
+				return err
+			}
+
 			var all []cli.Result
 			var existing []kadm.DescribedUserSCRAM
 			for _, u := range users.Sorted() {
@@ -188,11 +194,7 @@ func userDeleteCommand(t *cli.Tool) *cobra.Command {
 
 			// Do this last, because users can create tokens until they are deleted.
 			tokens, err := ExpireDeletedUserTokens(ctx, s, &a, all)
-			all = append(all, tokens...)
-			if a.PlanOnly() {
-				return errors.Join(s.PrintResults(all), err, a.FinishPlan())
-			}
-			return errors.Join(s.PrintResults(all), err)
+			return errors.Join(s.PrintOutcome(a, append(all, tokens...)...), err, errors.Join(remaining...))
 		}),
 	}
 	a.AddFlags(c)
@@ -200,7 +202,7 @@ func userDeleteCommand(t *cli.Tool) *cobra.Command {
 }
 
 // ExpireDeletedUserTokens expires, or plans to expire, the delegation tokens of the successfully
-// deleted users. A Troupe node deletes them with the user, but Kafka and older nodes do not.
+// deleted users. A Troupe node deletes them with the user, but Kafka does not.
 func ExpireDeletedUserTokens(
 	ctx context.Context, s *cli.Session, a *cli.Approval, users []cli.Result,
 ) ([]cli.Result, error) {
@@ -225,7 +227,7 @@ func ExpireDeletedUserTokens(
 	case err == nil || errors.Is(err, kerr.DelegationTokenAuthDisabled):
 		return results, nil
 	case errors.Is(err, kerr.DelegationTokenRequestNotAllowed): // Returned even if no tokens exist.
-		s.Notef("cannot check for remaining delegation tokens, which Kafka and older nodes retain: "+
+		s.Notef("cannot check for remaining delegation tokens, which Kafka retains: "+
 			"authenticate and %s", hint)
 		return nil, nil
 	}

@@ -92,6 +92,7 @@ func Load(s Sources) (*Config, error) {
 	r.checkKafkaData(c.DataDir)
 	r.checkAdminToken(s.File)
 	r.checkListenerPrefixes()
+	r.warnUnmatchableSuperUsers()
 	r.warnUnused()
 
 	c.Warnings = r.warnings

@@ -6,6 +6,8 @@ import (
 	"strings"
 
 	"github.com/troupe-mq/troupe/actors/broker/startup"
+	"github.com/troupe-mq/troupe/actors/security/authz"
+	"github.com/troupe-mq/troupe/actors/security/rulecheck"
 	"github.com/troupe-mq/troupe/protocol/configdef"
 )
 
@@ -49,6 +51,22 @@ func (r *resolver) checkListenerPrefixes() {
 	for _, name := range sortedKeys(r.sources) {
 		if err := startup.CheckListenerPrefix(name, listeners, r.values[protocolMap]); err != nil {
 			r.addErrorf("%s: %w", r.sources[name], err)
+		}
+	}
+}
+
+// warnUnmatchableSuperUsers reports the entries of super.users that no client can have. An error
+// would stop a node whose other entries work.
+func (r *resolver) warnUnmatchableSuperUsers() {
+	const name = configdef.SuperUsers
+	if r.unresolved[name] {
+		return
+	}
+
+	principals, _ := authz.ParseSuperUsers(r.values[name]) // The setting's validation reports an error.
+	for _, p := range principals {
+		if err := rulecheck.SuperUser(p.String()); err != nil {
+			r.warnf("%s: %s: %v", r.sources[name], name, err)
 		}
 	}
 }

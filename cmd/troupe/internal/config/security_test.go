@@ -48,3 +48,28 @@ func TestNodeSettingsAreNotDynamic(t *testing.T) {
 		}
 	}
 }
+
+func TestUnmatchableSuperUserOnlyWarns(t *testing.T) {
+	for entry, want := range map[string]string{
+		"user:admin":           `write "User:admin"`,
+		"User: admin":          `write "User:admin"`,
+		"Users:admin":          "its type",
+		"User:admin,ops":       "a comma",
+		"User:admin # on call": "the comment",
+		"User:*":               "no wildcards",
+		"User:CN=bob, O=Acme":  "-nameopt RFC2253",
+		"User:CN=bob,O=Acme":   "",
+		"User:CN=Bob Lee":      "",
+		" Group:ops ":          "",
+	} {
+		c, err := Load(Sources{
+			File:    writeConfig(t, "server.properties", "super.users=User:root;"+entry),
+			Catalog: Catalog{Known: func(name string) bool { return configdef.Broker(name) != nil }},
+		})
+		if err != nil {
+			t.Errorf("%s: %v", entry, err)
+		} else if got := strings.Join(c.Warnings, "\n"); (got == "") != (want == "") || !strings.Contains(got, want) {
+			t.Errorf("%s: got warnings %q, want %q", entry, got, want)
+		}
+	}
+}
