@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -51,8 +52,10 @@ func TestTrimPlanFailsWithTheCause(t *testing.T) {
 }
 
 func TestPlansNameOnlyGroupsThatLoseRecords(t *testing.T) {
+	t.Setenv("TROUPE_PROFILES", filepath.Join(t.TempDir(), "profiles.yaml"))
 	s := shell{t: t, cluster: inprocess.Start(t, troupetest.Nodes(1), troupetest.Topic("orders", 1))}
 	s.checkCommands(
+		expect{line: "topic alter orders --set retention.ms=-1"},
 		expect{line: "produce orders -f %d,%v\\n", in: "1600000000000,a\n1600000000000,b\n"},
 		expect{line: "produce orders c d"},
 		expect{line: "group reset slow --to 1 --topic orders --yes"},
@@ -60,7 +63,10 @@ func TestPlansNameOnlyGroupsThatLoseRecords(t *testing.T) {
 	)
 
 	for line, in := range map[string]string{
-		"topic trim orders --to 2 --dry-run": "",
+		"topic trim orders --to 2 --dry-run":                         "",
+		"topic alter orders --set retention.ms=30d --dry-run":        "",
+		"config alter topic orders --set retention.ms=30d --dry-run": "",
+		applyStdin + "--allow data-loss --dry-run":                   "topics: [{name: orders, configs: {retention.ms: 30d}}]",
 	} {
 		got := s.run(in, splitArgs(line)...)
 		plan := got.out + got.err

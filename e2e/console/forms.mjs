@@ -200,6 +200,11 @@ export async function completePlans(open, cluster) {
   await tab.expectText('partial (')
   await tab.expectAbsent('finished')
 
+  await tab.go('/console/topics/sparse/settings')
+  await submit(tab, { 'retention.ms': '30' })
+  await tab.expectText('currently 2 of 2 offsets', 'partial (')
+  await tab.expectAbsent('finished')
+
   await tab.go('/console/group/reset?name=partial')
   await submit(tab, { to: 'offset', at: '1799556867' })
   await tab.expectText('exceeds the log end offset 2', 'for a time, select timestamp')

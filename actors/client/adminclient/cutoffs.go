@@ -1,5 +1,7 @@
 package adminclient
 
+import "math"
+
 // Cutoffs holds the first offset that a change retains, by topic and partition. It omits the
 // partitions that lose no records. A nil value stands for the deletion of the topics.
 type Cutoffs map[string]map[int32]int64
@@ -10,6 +12,20 @@ func TrimCutoffs(plan []Target) Cutoffs {
 	for _, t := range plan {
 		if t.Offset > t.Start {
 			cutoffs.add(t.Topic, t.Partition, t.Offset)
+		}
+	}
+	return cutoffs
+}
+
+// CleanupCutoffs returns the cutoffs of changes after CountCleanup. If a count is incomplete, the
+// change affects all groups of its topic.
+func CleanupCutoffs(all ...*TopicChange) Cutoffs {
+	cutoffs := Cutoffs{}
+	for _, c := range all {
+		if c.Plan.State == "" || c.counted < c.Plan.Partitions {
+			cutoffs.add(c.Topic, 0, math.MaxInt64)
+		} else if len(c.cutoffs) > 0 {
+			cutoffs[c.Topic] = c.cutoffs
 		}
 	}
 	return cutoffs

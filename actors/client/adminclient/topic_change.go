@@ -34,6 +34,7 @@ type TopicChange struct {
 	cleanup  clusterinfo.Cleanup // sum of the counted partitions
 	counted  int32
 	countErr error
+	cutoffs  map[int32]int64 // of the counted partitions, as in Cutoffs
 }
 
 var errNoResult = errors.New("the broker returned no result")
@@ -100,6 +101,7 @@ func (cl Client) CountCleanup(ctx context.Context, all ...*TopicChange) {
 		}
 		if len(topic.Partitions) > 0 {
 			byTopic[change.Topic] = change
+			change.cutoffs = map[int32]int64{}
 			request.Topics = append(request.Topics, topic)
 		}
 	}
@@ -129,6 +131,14 @@ func (c *TopicChange) addCounts(partitions []kmsg.ListOffsetsResponseTopicPartit
 		if tag, found := clusterinfo.FindCleanupTag(&p.UnknownTags); !found || json.Unmarshal(tag, &count) != nil {
 			c.countErr = cmp.Or(c.countErr, kerr.ErrorForCode(p.ErrorCode))
 			continue
+		}
+
+		affected := count.Deleted
+		if c.Plan.Policy.Compact {
+			affected = count.Total
+		}
+		if affected > 0 {
+			c.cutoffs[p.Partition] = p.Offset + affected
 		}
 
 		c.counted++

@@ -87,6 +87,9 @@ func (c *Console) registerAdminAction(a adminAction) {
 		if form.DeletesTopic {
 			form.Dependents = c.describeDependents(ctx, client, form.Subject, data)
 		}
+		if p := form.Preview; p != nil {
+			p.Lines = append(p.Lines, c.describeUnread(ctx, client, form.Subject, p.cutoffs, data)...)
+		}
 		return data, nil
 	}
 

@@ -10,6 +10,8 @@ import (
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/troupe-mq/troupe/actors/client/adminclient"
 )
 
 // A confirmation must apply exactly what its page showed. A page with a preview therefore submits
@@ -43,6 +45,8 @@ func requirePreviewed(r *http.Request, digest string) error {
 type preview struct {
 	Lines  []string
 	Digest string // covers the input and the settings, but not counts that change with every record
+
+	cutoffs adminclient.Cutoffs // of the form's topic, if the input deletes records
 }
 
 // requireConfirmed returns an error unless p is nil, or the user has seen and confirmed it.

@@ -74,6 +74,7 @@ func previewSettings(
 	if adminclient.CanAnyDeleteRecords(change.Configs) {
 		client.CountCleanup(ctx, change)
 		p.Lines = append(p.Lines, change.DescribeCleanup(formatCount)...)
+		p.cutoffs = adminclient.CleanupCutoffs(change)
 	}
 	return p
 }

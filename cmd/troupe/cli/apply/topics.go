@@ -269,6 +269,7 @@ func (p *plan) submitAlterations(ctx context.Context, all []topicAlteration, val
 			p.warnf("%s: %s", c.Topic, line)
 		}
 	}
+	p.warnings = append(p.warnings, topics.DescribeUnread(ctx, p.session, adminclient.CleanupCutoffs(previews...))...)
 	return failed.err()
 }
 

@@ -31,16 +31,15 @@ func loadDependents(
 	return all
 }
 
-// unreadTimeout leaves time for the change itself if a coordinator is unavailable.
-const unreadTimeout = 10 * time.Second
-
 // DescribeUnread lists the groups that have not read the records before cutoffs. Each line starts
 // with the topic's name, and the caller must escape it.
 func DescribeUnread(ctx context.Context, s *cli.Session, cutoffs adminclient.Cutoffs) (lines []string) {
 	if len(cutoffs) == 0 {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, unreadTimeout)
+
+	// An unavailable coordinator must leave time for the change itself.
+	ctx, cancel := context.WithTimeout(ctx, s.Tool.Timeout/3)
 	defer cancel()
 
 	names := slices.Sorted(maps.Keys(cutoffs))

@@ -76,6 +76,9 @@ func alterTopicsWithPreview(
 		for _, c := range valid {
 			noteRisks(s, c.Topic, append(risks[c.Topic], DescribeCleanup(c)...))
 		}
+		if o.ValidateOnly {
+			noteUnread(ctx, s, adminclient.CleanupCutoffs(valid...))
+		}
 	}
 	for _, c := range valid {
 		noteAddedOverrides(s, c.Topic, c.Added)
