@@ -107,6 +107,31 @@ func TestSalvageNeverOverridesHealthyReplica(t *testing.T) {
 	}
 }
 
+// Salvage leaves a damaged replica to its peers, but exports its intact records, also after its
+// disk was declared lost.
+func TestSalvageExportsDamagedReplicaOfRetiredDisk(t *testing.T) {
+	longtest.Require(t)
+	t.Parallel()
+
+	const damaged = 30
+	c := startStoppedWithRecords(t, cluster.NoVerify()) // The final check would start the retired disk.
+	retired := c.Node(3)
+	flipRepairRecord(retired, damaged)
+	c.Node(1).Start()
+	c.Node(2).Restart()
+	runUntilAccepted(t, c.Node(1), "cluster replace 3 --yes")
+
+	out, err := retired.Troupe("salvage", "--dir", retired.Data(), "--export", repairTopic)
+	if err != nil || !strings.Contains(out, "repair-0: offsets 30 to 30") {
+		t.Fatalf("got error %v and output:\n%s\nwant a report of offset 30", err, out)
+	}
+	for i := range repairRecords {
+		if got, want := strings.Contains(out, `"value":"`+repairValue(i)), i != damaged; got != want {
+			t.Errorf("record %d: got exported %t, want %t", i, got, want)
+		}
+	}
+}
+
 // waitForOffsets waits until a node's replica has records at exactly the given offsets.
 func waitForOffsets(t *testing.T, n *cluster.Node, topic, want string) {
 	t.Helper()

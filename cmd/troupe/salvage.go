@@ -1,6 +1,8 @@
 package main
 
 import (
+	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -8,7 +10,9 @@ import (
 	"syscall"
 
 	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/troupe-mq/troupe/cmd/troupe/cli/records"
 	"github.com/troupe-mq/troupe/cmd/troupe/internal/salvage"
 )
 
@@ -17,6 +21,7 @@ type salvageFlags struct {
 	dir, to     string
 	acceptStale bool
 	approval    dataLossApproval
+	export      salvage.ExportOptions
 }
 
 func salvageCommand() *cobra.Command {
@@ -29,11 +34,15 @@ which all records have their original offsets. Use this command for data that ha
 that has peers is left out, so that they rebuild it.
 
 Skipping lost records requires your confirmation. If a lost write could have deleted data or revoked access, the
-command also requires --accept-stale-state. Transactions with an unknown outcome are dropped and listed.`,
+command also requires --accept-stale-state. Transactions with an unknown outcome are dropped and listed.
+
+--export instead prints a topic's intact records in the JSON format of troupe consume, also for a replica that has
+peers or is on a retired disk. It lists the losses on standard error.`,
 		Example: `  troupe salvage --dir ./data --dry-run                # list the losses
   troupe salvage --dir ./data --to ./salvaged          # prompt before skipping lost records
   troupe salvage --dir ./data --to ./salvaged --accept-data-loss
-  troupe salvage --dir ./data/store.quarantined-1 --to ./salvaged`,
+  troupe salvage --dir ./data/store.quarantined-1 --to ./salvaged
+  troupe salvage --dir ./data --export orders --partition 0 > orders-0.json`,
 		Args: cobra.NoArgs,
 	}
 
@@ -42,17 +51,49 @@ command also requires --accept-stale-state. Transactions with an unknown outcome
 	c.Flags().BoolVar(&f.acceptStale, "accept-stale-state", false,
 		"continue although deleted data or revoked access may be restored")
 	f.approval.addFlags(c)
+	c.Flags().StringVar(&f.export.Topic, "export", "", "print the intact records of this `topic`")
+	c.Flags().Int32SliceVar(&f.export.Partitions, "partition", nil, "partitions to export (default: all on this disk)")
+	c.Flags().BoolVar(&f.export.ReadCommitted, "read-committed", true,
+		"export no records of aborted transactions, or of those with an unknown outcome")
+	c.MarkFlagsMutuallyExclusive("export", "to")
+	c.MarkFlagsMutuallyExclusive("export", "dry-run")
 
 	c.RunE = func(c *cobra.Command, _ []string) error {
-		if f.to == "" && !f.approval.DryRun() {
-			return errors.New("specify the new data directory with --to, or list the losses with --dry-run")
+		run := f.run
+		switch {
+		case f.export.Topic != "":
+			run = f.runExport
+		case c.Flags().Changed("partition") || c.Flags().Changed("read-committed"):
+			return errors.New("--partition and --read-committed require --export")
+		case f.to == "" && !f.approval.DryRun():
+			return errors.New("specify the new data directory with --to, list the losses with --dry-run, " +
+				"or print a topic with --export")
 		}
-		if err := f.run(c); err != nil {
+
+		if err := run(c); err != nil {
 			return runtimeError{err}
 		}
 		return nil
 	}
 	return c
+}
+
+func (f *salvageFlags) runExport(c *cobra.Command) error {
+	out := bufio.NewWriter(c.OutOrStdout())
+	var line []byte
+	source := salvage.Options{Dir: f.dir, Progress: c.ErrOrStderr()}
+	report, err := salvage.Export(source, f.export, func(r *kgo.Record) (err error) {
+		if line, err = records.AppendJSON(line[:0], r); err == nil {
+			_, err = out.Write(line)
+		}
+		return err
+	})
+	if err := cmp.Or(err, out.Flush()); err != nil {
+		return err
+	}
+
+	fmt.Fprint(c.ErrOrStderr(), report)
+	return nil
 }
 
 func (f *salvageFlags) run(c *cobra.Command) error {

@@ -63,6 +63,15 @@ func (s *Salvage) walk(onGap func(OffsetRange), onEntry func([]batch.Batch) erro
 	return w.lost, err
 }
 
+// walkAgain repeats the walk of the plan, and fails if the losses differ.
+func (s *Salvage) walkAgain(onEntry func([]batch.Batch) error) error {
+	lost, err := s.walk(func(OffsetRange) {}, onEntry)
+	if err == nil && !slices.Equal(lost, s.Lost) {
+		return errors.New("partition: the readable entries changed during the salvage")
+	}
+	return err
+}
+
 // walkCompacted visits the compacted range, in which absent offsets are lost only if an entry is.
 func (s *Salvage) walkCompacted(w *salvageWalk) error {
 	var err error
@@ -101,14 +110,9 @@ func (s *Salvage) Rewrite(index, term uint64, put func(data []byte) error) (snap
 	w.p.next = s.final.LocalStart()
 	w.p.imports.Phase = Importing // tracks only the producers with an open transaction
 
-	lost, err := s.walk(func(OffsetRange) {}, func(batches []batch.Batch) error {
-		return w.writeEntry(s.resolveBatches(batches))
-	})
+	err = s.walkAgain(func(batches []batch.Batch) error { return w.writeEntry(s.resolveBatches(batches)) })
 	if err != nil {
 		return nil, err
-	}
-	if !slices.Equal(lost, s.Lost) {
-		return nil, errors.New("partition: the readable entries changed during the salvage")
 	}
 
 	if w.p.next < s.End {

@@ -38,7 +38,7 @@ func scriptedLog(script string) [][]byte {
 }
 
 // salvageWithout salvages a log whose first index is 1. It returns the offsets that a
-// read_committed consumer of the result receives.
+// read_committed consumer of the result receives, and checks that an export has the same.
 func salvageWithout(t *testing.T, entries [][]byte, checkpoint uint64, lost ...uint64) (*Salvage, []int64) {
 	t.Helper()
 	check := func(_ any, err error) {
@@ -86,6 +86,15 @@ func salvageWithout(t *testing.T, entries [][]byte, checkpoint uint64, lost ...u
 		if b.Count() > 0 && !b.Control() && !newAbortedIndex(p.Aborted()).contains(b) {
 			visible = append(visible, b.BaseOffset())
 		}
+	}
+
+	var exported []int64
+	check(nil, s.Export(true, func(b batch.Batch) error {
+		exported = append(exported, b.BaseOffset())
+		return nil
+	}))
+	if !slices.Equal(exported, visible) {
+		t.Fatalf("checkpoint %d, lost entries %v: exported offsets %v, want %v", checkpoint, lost, exported, visible)
 	}
 	return s, visible
 }

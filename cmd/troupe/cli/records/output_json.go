@@ -12,6 +12,9 @@ import (
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
 )
 
+// AppendJSON appends a record in the JSON line format that consume writes and produce reads.
+func AppendJSON(b []byte, r *kgo.Record) ([]byte, error) { return recordLabels{}.appendJSON(b, r) }
+
 // appendJSON appends a record as a line of JSON. The result equals the encoding of a recordJSON, but
 // encoding/json would take two thirds of the CPU time of an export.
 func (f recordLabels) appendJSON(b []byte, r *kgo.Record) (_ []byte, err error) {

@@ -1,5 +1,5 @@
 // Package salvage implements `troupe salvage`, which copies the intact contents of a corrupt data
-// directory to a new directory (ADR 10).
+// directory to a new directory, or exports the intact records of a topic (ADR 10).
 //
 // badger.DamagedStore finds the verifiable entries of each replica. This package decides whether a
 // replica is copied, rewritten or left to its peers, and partition.Salvage rewrites a log.
@@ -79,6 +79,11 @@ const (
 // NewPlan reads all of a stopped node's data and determines the losses. It fails if the node's identity
 // or the cluster metadata is unrecoverable. The caller must close the plan.
 func NewPlan(o Options) (*Plan, error) {
+	return open(o, (*Plan).build)
+}
+
+// open reads the index of a store, and returns the plan that build has completed.
+func open(o Options, build func(*Plan) error) (*Plan, error) {
 	p := &Plan{to: o.To, storeDir: filepath.Join(o.Dir, "store"), progress: newProgress(o.Progress)}
 	name := filepath.Base(o.Dir)
 	if strings.HasPrefix(name, "store.quarantined-") || strings.HasPrefix(name, "store.displaced-") {
@@ -105,7 +110,7 @@ func NewPlan(o Options) (*Plan, error) {
 		return nil, fmt.Errorf("read %s: %w", p.storeDir, err)
 	}
 
-	if err := p.build(); err != nil {
+	if err := build(p); err != nil {
 		return nil, errors.Join(fmt.Errorf("cannot salvage %s: %w%s", o.Dir, err,
 			formatSection("Corrupt files", p.store.Problems())), p.Close())
 	}
@@ -116,9 +121,28 @@ func NewPlan(o Options) (*Plan, error) {
 func (p *Plan) Close() error { return p.store.Close() }
 
 func (p *Plan) build() error {
-	p.progress.start("checking", len(p.store.Replicas))
+	if err := p.checkReplicas(func(*replicaPlan) bool { return true }); err != nil {
+		return err
+	}
+	if err := p.planMetadata(); err != nil {
+		return err
+	}
+
+	p.progress.start("locating the losses", 0)
+	return p.planPartitions()
+}
+
+// checkReplicas reads the selected replicas, and adds them to the plan in order of their IDs.
+func (p *Plan) checkReplicas(isSelected func(*replicaPlan) bool) error {
+	var selected []*replicaPlan
 	for _, id := range slices.Sorted(maps.Keys(p.store.Replicas)) {
-		r := &replicaPlan{DamagedReplica: p.store.Replicas[id]}
+		if r := (&replicaPlan{DamagedReplica: p.store.Replicas[id]}); isSelected(r) {
+			selected = append(selected, r)
+		}
+	}
+
+	p.progress.start("checking", len(selected))
+	for _, r := range selected {
 		r.CorrectBits = r.isMetadata() // Decoding a command would reject a wrong correction.
 		if err := r.check(); err != nil {
 			return err
@@ -126,13 +150,7 @@ func (p *Plan) build() error {
 		p.replicas = append(p.replicas, r)
 		p.progress.replicas++
 	}
-
-	if err := p.planMetadata(); err != nil {
-		return err
-	}
-
-	p.progress.start("locating the losses", 0)
-	return p.planPartitions()
+	return nil
 }
 
 // check reads the replica's checkpoint and entries.
@@ -274,16 +292,11 @@ func (p *Plan) planAssigned(r *replicaPlan, a metadata.PlacedReplica) error {
 func (p *Plan) planRewrite(r *replicaPlan, part *metadata.Partition) error {
 	name := clusterhealth.PartitionName(part)
 	topic := p.image.Topics[part.Topic]
-	checkpoint := cmp.Or(r.checkpoint, &storage.Checkpoint{})
-	s, err := partition.PlanSalvage(partition.DamagedLog{
-		Snapshot: checkpoint.Machine, Applied: checkpoint.Index, Last: r.State.Last.Index,
-		EndUnknown: r.mayLackLatestEntries(part),
-		// A coordinator with stale state could complete them with an earlier transaction's decision.
-		DropOpen: p.txnStateLost,
-		Scan: func(from uint64, f func(index, term uint64, data []byte) error) error {
-			return r.Scan(from, func(e *raftpb.Entry) error { return f(e.GetIndex(), e.GetTerm(), raft.Payload(e)) })
-		},
-	})
+
+	log := r.damagedLog(part)
+	// A coordinator with stale state could complete them with an earlier transaction's decision.
+	log.DropOpen = p.txnStateLost
+	s, err := partition.PlanSalvage(log)
 	if errors.Is(err, storage.ErrUpgradeRequired) { // A newer build can salvage the records.
 		return fmt.Errorf("%s: %w", name, err)
 	}
@@ -305,6 +318,18 @@ func (p *Plan) planRewrite(r *replicaPlan, part *metadata.Partition) error {
 		p.describeLoss(name, topic, s.SalvageLoss)
 	}
 	return nil
+}
+
+// damagedLog returns the readable part of the replica's log.
+func (r *replicaPlan) damagedLog(part *metadata.Partition) partition.DamagedLog {
+	checkpoint := cmp.Or(r.checkpoint, &storage.Checkpoint{})
+	return partition.DamagedLog{
+		Snapshot: checkpoint.Machine, Applied: checkpoint.Index, Last: r.State.Last.Index,
+		EndUnknown: r.mayLackLatestEntries(part),
+		Scan: func(from uint64, f func(index, term uint64, data []byte) error) error {
+			return r.Scan(from, func(e *raftpb.Entry) error { return f(e.GetIndex(), e.GetTerm(), raft.Payload(e)) })
+		},
+	}
 }
 
 // mayLackLatestEntries reports whether committed entries may follow the replica's log. Lost voters could

@@ -19,7 +19,7 @@ func (p *Plan) addStalef(name, format string, args ...any) {
 	p.StaleState = append(p.StaleState, name+": "+fmt.Sprintf(format, args...))
 }
 
-// describeLoss reports a rewritten partition's losses.
+// describeLoss reports the losses of a rewritten or exported partition.
 func (p *Plan) describeLoss(name string, topic *metadata.Topic, loss partition.SalvageLoss) {
 	before := len(p.Losses)
 	for _, r := range loss.Lost {
@@ -71,7 +71,8 @@ func (p *Plan) Report() string {
 	if len(p.leftToPeers) > 0 {
 		report += "\nWarning: some replicas were not salvaged, and their copies on other nodes were not checked.\n" +
 			"If the cluster status reports corrupt-log for them, they cannot be rebuilt: do not use the new\n" +
-			"directory, and follow the runbook corrupt-log.\n" +
+			"directory, and follow the runbook corrupt-log. To read their intact records from the old\n" +
+			"directory, use --export TOPIC.\n" +
 			"Keep the old directory until these partitions have leaders. If that takes a forced recovery,\n" +
 			"also check their records first, because the surviving replica can lack acknowledged records.\n"
 	}

@@ -174,7 +174,7 @@ func (p *Plan) writeStore(ctx context.Context, dir string) (err error) {
 
 	node := p.store.Node
 	node.Scrub = storage.ScrubProgress{}
-	node.Displacement = nil // The copy is started to export the displaced records.
+	node.Displacement = nil // Otherwise, a start would set the copy aside.
 	node.Rewound = node.Rewound || p.rewound
 	// Peers would take a lower version for a rollback, and retire the directory.
 	return store.Commit(badger.Transaction{Version: max(p.store.Version, store.DurableVersion()+1), Node: &node})
