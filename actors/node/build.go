@@ -131,6 +131,7 @@ func (b *builder) build() (*Node, error) {
 		{"Kafka server", b.openServer},
 		{"traffic", withoutError(b.initTrafficMonitor)},
 		{"status", withoutError(b.initObserver)},
+		{"controller", withoutError(b.initController)},
 		{"startup checks", b.runBeforeStart},
 	} {
 		if err := b.nodeCtx.RunAs(step.name, step.run); err != nil {
@@ -139,12 +140,9 @@ func (b *builder) build() (*Node, error) {
 	}
 
 	return &Node{
-		State:   b.cluster(),
-		Monitor: b.observer,
-		Admin: controller.New(b.nodeCtx, controller.Options{
-			Metadata: b.meta, Placer: b.placer, Leaders: b.leaders, ReplicaMgr: b.replicaMgr, Quorums: b.LeaderClient,
-			Recreator: b.recreator, Membership: b.members,
-		}),
+		State:     b.cluster(),
+		Monitor:   b.observer,
+		Admin:     b.admin,
 		local:     b.services,
 		lifecycle: b.lifecycle,
 		receiver:  b.receiver(),
@@ -157,6 +155,13 @@ func (b *builder) build() (*Node, error) {
 		stages:    &b.stages,
 		ready:     b.ready,
 	}, nil
+}
+
+func (b *builder) initController() {
+	b.admin = controller.New(b.nodeCtx, controller.Options{
+		Metadata: b.meta, Placer: b.placer, Leaders: b.leaders, ReplicaMgr: b.replicaMgr, Quorums: b.LeaderClient,
+		Recreator: b.recreator, Membership: b.members, Reports: b.observer,
+	})
 }
 
 func (b *builder) runBeforeStart() error {
@@ -395,6 +400,7 @@ func (b *builder) initManagers() (err error) {
 		Space:        b.space,
 		Membership:   b.members,
 		Metadata:     b.meta,
+		DamageFile:   b.env.File(b.config, replicamgr.DamageFileName),
 		Replica: replica.Options{
 			Downloads:     &replica.DownloadBudget{Bytes: memshare.Bulk.Of(b.config.Memory)},
 			FollowerCache: &replica.CacheBudget{Bytes: memshare.FollowerCache.Of(b.config.Memory)},
@@ -421,7 +427,7 @@ func (b *builder) initManagers() (err error) {
 
 	b.register(component{
 		name: "replica manager", rpcs: b.replicaMgr.RegisterRPCs,
-		run: tasks{b.replicaMgr.RunTicker},
+		run: tasks{b.replicaMgr.RunTicker, b.replicaMgr.TrackDamage},
 		runAsMember: tasks{
 			b.replicaMgr.Reconcile, b.replicaMgr.ReplaceLost, b.replicaMgr.ReportMembershipChanges,
 			b.replicaMgr.ServeMemberRefreshes,
@@ -450,6 +456,7 @@ func (b *builder) initManagers() (err error) {
 		Store:             b.replicaMgr.RetryingStore(),
 		ScratchDir:        b.scratchDir(),
 		Scrub:             b.config.Scrub,
+		Damaged:           b.replicaMgr.DamagedAtStart(),
 		ErasureDeadline:   b.config.Disk.ErasureDeadline,
 		MaxCompactionKeys: b.config.maxCompactionKeys(),
 

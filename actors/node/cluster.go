@@ -54,6 +54,7 @@ type services struct {
 	leaders       *leadership.Manager
 	members       *membership.Manager
 	placer        *controller.Placer
+	admin         *controller.Controller // created last, before any request arrives
 	guard         *aclGuard
 	quotas        *quota.Manager
 	clientMetrics *clientmetrics.Manager // KIP-714 client telemetry
@@ -108,8 +109,10 @@ func (svc *services) IsTopicPending(name string) bool {
 // Alive implements handler.Topology.
 func (svc *services) Alive(id metadata.NodeID) bool { return svc.nodeCtx.Alive(id) }
 
-// IsLiveMember implements handler.Topology.
-func (svc *services) IsLiveMember(id metadata.NodeID) bool { return svc.members.IsLiveMember(id) }
+// CheckDecommission implements handler.Topology.
+func (svc *services) CheckDecommission(id metadata.NodeID) error {
+	return svc.admin.CheckDecommission(id)
+}
 
 // Health implements handler.Topology.
 func (svc *services) Health() *nodehealth.View { return svc.nodeCtx.Health() }

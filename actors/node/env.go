@@ -2,8 +2,11 @@ package node
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"io/fs"
 	"net"
+	"os"
 	"path/filepath"
 	"time"
 
@@ -11,11 +14,13 @@ import (
 	"github.com/troupe-mq/troupe/actors/groupcommit"
 	"github.com/troupe-mq/troupe/actors/kafka/server"
 	"github.com/troupe-mq/troupe/actors/mirror/source"
+	"github.com/troupe-mq/troupe/actors/node/internal/replicamgr"
 	"github.com/troupe-mq/troupe/actors/transport"
 	"github.com/troupe-mq/troupe/protocol/memshare"
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/badger"
 	"github.com/troupe-mq/troupe/storage/badger/files"
+	"github.com/troupe-mq/troupe/storage/dirsync"
 	"github.com/troupe-mq/troupe/storage/objstore"
 	"github.com/troupe-mq/troupe/storage/wal"
 )
@@ -33,6 +38,8 @@ type Env struct {
 	Host            func(actors.Options) Host
 	Transport       func(transport.Options) (transport.Transport, error)
 	Server          func(server.Options) (Server, error)
+	// File returns a small file of the data directory, which is outside the store.
+	File func(c Config, name string) File
 	// DialMirror connects to the source of a mirror.
 	DialMirror source.Dialer
 	// Bucket, if set, replaces objstore.Open. It is called for object.store.url and
@@ -60,6 +67,9 @@ type GroupCommitWriter interface {
 	CommitElapsed() time.Duration
 	Close()
 }
+
+// File is a file that is read and replaced as a whole.
+type File = replicamgr.File
 
 // Host runs the node's actors.
 type Host interface {
@@ -99,6 +109,7 @@ func DefaultEnv() Env {
 		Host:       func(o actors.Options) Host { return actors.NewSystem(o) },
 		Transport:  newTransport,
 		Server:     listen,
+		File:       func(c Config, name string) File { return localFile(filepath.Join(c.Dir, name)) },
 		DialMirror: source.Dial,
 		DiskID:     func(c Config) string { return files.Identity(storeDir(c)) },
 
@@ -120,6 +131,26 @@ func listen(o server.Options) (Server, error) {
 		return nil, err
 	}
 	return s, nil
+}
+
+// localFile is the path of a File.
+type localFile string
+
+// Read implements File.
+func (path localFile) Read() ([]byte, error) {
+	data, err := os.ReadFile(string(path))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	return data, err
+}
+
+// Write implements File.
+func (path localFile) Write(data []byte) error {
+	if data == nil {
+		return os.RemoveAll(string(path))
+	}
+	return dirsync.ReplaceFile(string(path), data)
 }
 
 // scratchDir returns the directory for temporary files, or "" if the node cannot use any.

@@ -28,8 +28,8 @@ func canRestartCommand(a *adminClient) *cobra.Command {
 	var timeout time.Duration
 	c := &cobra.Command{
 		Use: "can-restart NODE", Short: "Check whether a node can be stopped safely", Args: cobra.ExactArgs(1),
-		Long: `Check that stopping a node would not cause any partition to lose quorum or reject acks=all writes.
-Exit with code 0 if it is safe. Otherwise, list the affected partitions and exit with code 1.`,
+		Long: `Check that stopping a node would not cause any partition to lose quorum, reject acks=all writes or interrupt a
+repair. Exit with code 0 if it is safe. Otherwise, list the affected partitions and exit with code 1.`,
 		RunE: func(c *cobra.Command, args []string) error {
 			if !wait {
 				timeout = 0

@@ -23,7 +23,8 @@ This command does not cancel decommissioning, and it fails while the node is run
 
 Partitions whose only replica is on this node lose their data. They, and partitions with two replicas, are unavailable
 until you run "troupe cluster recover". The command lists these partitions, those whose quorum would depend on a node
-that is down, and the cluster-wide settings that apply only because of this node, and prompts for confirmation.`,
+that is down, those whose repair may need this disk, and the cluster-wide settings that apply only because of this node,
+and prompts for confirmation.`,
 		RunE: func(c *cobra.Command, args []string) error {
 			q := url.Values{"node": {args[0]}}
 			var plan adminapi.ReplacementPlan

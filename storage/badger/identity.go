@@ -4,12 +4,11 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 	"reflect"
 
 	"github.com/troupe-mq/troupe/storage"
-	"github.com/troupe-mq/troupe/storage/badger/files"
+	"github.com/troupe-mq/troupe/storage/dirsync"
 )
 
 // identityName is the file that holds a copy of the node record, so that an unreadable store can
@@ -83,26 +82,7 @@ func withoutVersions(n storage.Node) storage.Node {
 	return n
 }
 
-// replaceFile atomically and durably replaces the contents of path.
-func replaceFile(path string, content []byte) error {
-	next := path + ".new"
-	f, err := os.OpenFile(next, os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600)
-	if err != nil {
-		return err
-	}
-
-	_, err = f.Write(content)
-	// Sync before the rename, or a power loss could replace the old contents with an incomplete file. The
-	// rename itself is durable only after the directory sync.
-	if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
-		return err
-	}
-
-	if err := os.Rename(next, path); err != nil {
-		return err
-	}
-	return files.SyncDir(filepath.Dir(path))
-}
+func replaceFile(path string, content []byte) error { return dirsync.ReplaceFile(path, content) }
 
 // Node implements storage.Store. It falls back to the NODE file if the stored record is corrupt, or
 // if the record is missing and the file holds an initial record with no runs.

@@ -45,3 +45,24 @@ func Ancestors(dir string) error {
 	}
 	return err
 }
+
+// ReplaceFile atomically and durably replaces the contents of path.
+func ReplaceFile(path string, content []byte) error {
+	next := path + ".new"
+	f, err := os.OpenFile(next, os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600)
+	if err != nil {
+		return err
+	}
+
+	_, err = f.Write(content)
+	// Sync before the rename, or a power loss could replace the old contents with an incomplete
+	// file. The rename itself is durable only after the directory sync.
+	if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
+		return err
+	}
+
+	if err := os.Rename(next, path); err != nil {
+		return err
+	}
+	return Entries(filepath.Dir(path))
+}

@@ -93,8 +93,8 @@ type MetadataStore interface {
 type Topology interface {
 	// Alive reports whether node n is considered live. The local node is always live.
 	Alive(n metadata.NodeID) bool
-	// IsLiveMember is like Alive, but also requires that the node runs with its registered disk.
-	IsLiveMember(n metadata.NodeID) bool
+	// CheckDecommission returns an error if the cluster cannot continue without node n. It blocks.
+	CheckDecommission(n metadata.NodeID) error
 	// Health returns the health of all nodes. It is never nil.
 	Health() *nodehealth.View
 	// Leadership returns the leader and ISR of a Raft group.

@@ -68,8 +68,6 @@ func (f *fakeCluster) Leadership(s storage.RaftGroupID) clusterinfo.LeaderAndISR
 
 func (f *fakeCluster) RemoteLeaders(iter.Seq[storage.RaftGroupID]) []metadata.NodeID { return nil }
 
-func (f *fakeCluster) IsLiveMember(n metadata.NodeID) bool { return f.Alive(n) }
-
 func (f *fakeCluster) IsElecting(storage.RaftGroupID) bool { return false }
 
 // Health returns the view of node 1.

@@ -6,7 +6,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/troupe-mq/troupe/actors/supervisor"
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
@@ -37,11 +36,10 @@ func (c *Call) decommission(ctx context.Context, id metadata.NodeID) error {
 		return rejected
 	}
 
-	image := c.Cluster.Image()
-	if image.Nodes[id] == nil {
+	if c.Cluster.Image().Nodes[id] == nil {
 		return protocol.Errorf(kerr.BrokerIDNotRegistered, "Broker ID %d is not currently registered", id)
 	}
-	if err := supervisor.CheckDecommission(image, c.Cluster.IsLiveMember, id); err != nil {
+	if err := c.Cluster.CheckDecommission(id); err != nil {
 		return err
 	}
 	return submitCommand(ctx, c.Cluster, metadata.Command{DrainNode: &metadata.DrainNode{Node: id}})

@@ -7,8 +7,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/troupe-mq/troupe/actors/supervisor"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
+
+func (f *fakeCluster) CheckDecommission(n metadata.NodeID) error {
+	return supervisor.CheckDecommission(f.Image(), f.Alive, n)
+}
 
 func TestUnregisterBrokerRequiresLiveMetadataMajority(t *testing.T) {
 	c := newFakeCluster(t, 3)

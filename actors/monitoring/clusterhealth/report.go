@@ -20,6 +20,8 @@ type Report struct {
 
 	Quarantined       []Quarantined      `json:"Quarantined"`       // replicas out of service
 	QuarantinedStores []QuarantinedStore `json:"QuarantinedStores"` // corrupt stores retained on disk
+	// Local replicas with damaged entries, including those whose readers still wait for the repair.
+	PendingRepairs []PendingRepair `json:"PendingRepairs,omitempty"`
 	// Followers of this node's leaders that are unresponsive or have lagged for longer than
 	// StallThresholdMS.
 	Lagging []LaggingReplica `json:"Lagging"`

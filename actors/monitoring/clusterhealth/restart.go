@@ -26,7 +26,7 @@ func (snap Snapshot) StopBlockers(n metadata.NodeID) (reasons []string) {
 			reasons = append(reasons, PartitionName(part)+": "+reason)
 		}
 	})
-	return reasons
+	return append(reasons, LastCopyImpact(snap.Image, snap.Reports, n)...)
 }
 
 // stopBlocker returns the reason why the partition cannot tolerate stopping node n, or "" if it

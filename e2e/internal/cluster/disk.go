@@ -147,6 +147,9 @@ func (n *Node) FlipAt(text string) BitFlip {
 	return BitFlip{}
 }
 
+// Revert undoes a bit flip in the files of a stopped node.
+func (n *Node) Revert(f BitFlip) { n.flipBit(f.File, f.At, f.Bit) }
+
 // Repair restores a stopped node's quarantined store and reverts the bit flips.
 func (n *Node) Repair(quarantined string, flips []BitFlip) {
 	n.t.Helper()

@@ -19,13 +19,14 @@ type Disk struct {
 	Hung         bool          // no sync completes
 	ReadBytes    int64         // entry data that the node has read
 	full         bool
-	CrashOnWrite bool      // cut the power during the next write
-	CrashMode    CrashMode // applies to that power failure
+	CrashOnWrite bool              // cut the power during the next write
+	CrashMode    CrashMode         // applies to that power failure
+	files        map[string][]byte // outside the store, by name
 }
 
 // NewDisk returns an empty disk.
 func NewDisk() *Disk {
-	d := &Disk{Store: memory.New()}
+	d := &Disk{Store: memory.New(), files: make(map[string][]byte)}
 	d.Store.DelaySync()
 	return d
 }
@@ -40,6 +41,24 @@ func (d *Disk) SetFull(full bool) {
 	} else {
 		d.Store.FailWrites(nil)
 	}
+}
+
+// simFile is a file on a machine's current disk.
+type simFile struct {
+	machine *Machine
+	name    string
+}
+
+// Read implements node.File.
+func (f simFile) Read() ([]byte, error) { return f.machine.Disk.files[f.name], nil }
+
+// Write implements node.File.
+func (f simFile) Write(data []byte) error {
+	if f.machine.Disk.full && data != nil {
+		return errFull
+	}
+	f.machine.Disk.files[f.name] = data
+	return nil
 }
 
 // simWriter is an event-driven group commit writer. It uses the production scheduling and merge

@@ -98,6 +98,7 @@ func (w *World) nodeEnv(p *Process) node.Env {
 			p.writer = &simWriter{p: p, disk: p.Machine.Disk, options: o}
 			return p.writer
 		},
+		File:       func(_ node.Config, name string) node.File { return simFile{machine: p.Machine, name: name} },
 		ProbeDisk:  p.probeDisk,
 		DiskID:     func(node.Config) string { return p.Machine.Disk.ID },
 		Bucket:     func(context.Context, string) (objstore.Bucket, error) { return bucketClient{p}, nil },

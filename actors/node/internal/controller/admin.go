@@ -3,9 +3,14 @@ package controller
 import (
 	"context"
 	"fmt"
+	"maps"
+	"slices"
+	"sync"
 	"time"
 
+	"github.com/troupe-mq/troupe/actors"
 	"github.com/troupe-mq/troupe/actors/component/rpc"
+	"github.com/troupe-mq/troupe/actors/monitoring/clusterhealth"
 	"github.com/troupe-mq/troupe/actors/node/internal/replicamgr"
 	"github.com/troupe-mq/troupe/actors/supervisor"
 	"github.com/troupe-mq/troupe/raft/metadata"
@@ -74,5 +79,56 @@ func (ctl *Controller) CheckDecommission(id metadata.NodeID) error {
 	if err := ctl.Metadata.Sync(); err != nil {
 		return fmt.Errorf("check the decommission of node %d: %w", id, err)
 	}
+
+	if err := ctl.checkNoLastCopy(id); err != nil {
+		return err
+	}
 	return supervisor.CheckDecommission(ctl.nodeCtx.Image(), ctl.Membership.IsLiveMember, id)
+}
+
+// checkNoLastCopy rejects the decommission of a node that a pending repair may need.
+func (ctl *Controller) checkNoLastCopy(id metadata.NodeID) error {
+	image := ctl.nodeCtx.Image()
+	if node := image.Nodes[id]; node == nil || node.State == metadata.Draining {
+		return nil // DrainNode rejects an unknown node, and a repeated request changes nothing.
+	}
+
+	risks := clusterhealth.LastCopyImpact(image, ctl.reportsOfOthers(ctl.nodeCtx.Context, id), id)
+	if len(risks) == 0 {
+		return nil
+	}
+	return invalidRequestf("cannot decommission node %d (partitions at risk: %d): %s; run the node until the "+
+		"repair has finished or, if its disk is lost, first run troupe cluster replace %[1]d", id, len(risks), risks[0])
+}
+
+// removalReportTimeout is the timeout for the health reports that precede a node's removal. It is
+// generous, because a missing report can block the removal.
+const removalReportTimeout = 10 * time.Second
+
+// reportsOfOthers returns the health reports of the live members other than the given node. It omits
+// those that do not respond in time.
+func (ctl *Controller) reportsOfOthers(
+	ctx context.Context, id metadata.NodeID,
+) map[metadata.NodeID]clusterhealth.Report {
+	ctx, cancel := ctl.nodeCtx.Timeout(ctx, removalReportTimeout)
+	defer cancel()
+
+	reports := make(map[metadata.NodeID]clusterhealth.Report)
+	var mu sync.Mutex
+	var calls []func()
+	for _, other := range slices.Sorted(maps.Keys(ctl.nodeCtx.Image().Nodes)) {
+		if other == id || !ctl.Membership.IsLiveMember(other) {
+			continue
+		}
+		calls = append(calls, func() {
+			if r, ok := ctl.Reports.FetchReport(ctx, other); ok {
+				mu.Lock()
+				defer mu.Unlock()
+				reports[other] = r
+			}
+		})
+	}
+
+	actors.RunConcurrently(ctl.nodeCtx, calls...)
+	return reports
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/component/clusterinfo"
 	"github.com/troupe-mq/troupe/actors/component/metaclient"
 	"github.com/troupe-mq/troupe/actors/component/nodectx"
+	"github.com/troupe-mq/troupe/actors/monitoring/clusterhealth"
 	"github.com/troupe-mq/troupe/actors/node/internal/replicamgr"
 	"github.com/troupe-mq/troupe/actors/node/recovery"
 	"github.com/troupe-mq/troupe/actors/replica"
@@ -48,6 +49,11 @@ type Membership interface {
 	IsLiveMember(metadata.NodeID) bool
 }
 
+// Reports requests the health reports of nodes; see status.Observer.
+type Reports interface {
+	FetchReport(context.Context, metadata.NodeID) (r clusterhealth.Report, ok bool)
+}
+
 // Options holds the dependencies of a Controller.
 type Options struct {
 	Metadata   *metaclient.Client
@@ -57,6 +63,7 @@ type Options struct {
 	Quorums    QuorumReader
 	Recreator  *Recreator
 	Membership Membership
+	Reports    Reports
 }
 
 // Controller executes admin operations. It is safe for concurrent use.

@@ -59,7 +59,15 @@ func (ctl *Controller) PlanReplacement(ctx context.Context, id metadata.NodeID) 
 			"that disk; check the node ID in troupe cluster status, or stop the node first", id)
 	}
 
-	r.Consequences = append(r.Consequences, clusterhealth.DiskLossImpact(image, id, ctl.Membership.IsLiveMember)...)
+	// A node without a report counts as down, because its replicas may await a repair.
+	reports := ctl.reportsOfOthers(ctx, id)
+	hasReported := func(n metadata.NodeID) bool {
+		_, ok := reports[n]
+		return ok
+	}
+
+	r.Consequences = append(r.Consequences, clusterhealth.DiskLossImpact(image, id, hasReported)...)
+	r.Consequences = append(r.Consequences, clusterhealth.LastCopyImpact(image, reports, id)...)
 	r.Consequences = append(r.Consequences, clusterhealth.SettingsLossImpact(image, id)...)
 	return r, nil
 }

@@ -43,8 +43,9 @@ type Options struct {
 	Store             storage.Store // wraps Disk; repairs or quarantines a replica when a read finds corruption
 	ScratchDir        string        // directory for temporary files; empty without a disk
 	Scrub             ScrubConfig
-	ErasureDeadline   time.Duration // see DiskConfig
-	MaxCompactionKeys int           // capacity of the compaction key map; 0 selects the partition's limit
+	Damaged           []storage.ReplicaID // verified once after the start, even if scrubbing is disabled
+	ErasureDeadline   time.Duration       // see DiskConfig
+	MaxCompactionKeys int                 // capacity of the compaction key map; 0 selects the partition's limit
 	// MaxUserCompactions limits the concurrent compactions of user topics. Zero selects 1.
 	MaxUserCompactions int
 }

@@ -2,8 +2,11 @@ package logmgr
 
 import (
 	"fmt"
+	"slices"
 	"sync/atomic"
 	"time"
+
+	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/troupe-mq/troupe/actors/internal/ratelimit"
 	"github.com/troupe-mq/troupe/storage"
@@ -43,8 +46,13 @@ func (mgr *Manager) ScrubStats() ScrubStats {
 const scrubSaveInterval = 10 * time.Second
 
 // RunScrubber periodically verifies all stored data until the node stops. It continues the pass or
-// the wait that the last restart interrupted.
+// the wait that the last restart interrupted. It first verifies the damaged replicas, because
+// reads have rarely found all of their damage.
 func (mgr *Manager) RunScrubber() {
+	if len(mgr.Damaged) > 0 {
+		damaged := selectedReplicas{Store: mgr.Store, replicas: mgr.Damaged}
+		mgr.scrubLogs(damaged, storage.VerifyCursor{}, func(storage.ScrubProgress) {})
+	}
 	if mgr.Scrub.Interval <= 0 {
 		return
 	}
@@ -57,7 +65,7 @@ func (mgr *Manager) RunScrubber() {
 			mgr.waitForScrub(progress.IdleSince)
 		}
 
-		mgr.scrubLogs(progress.Cursor)
+		mgr.scrubLogs(mgr.Store, progress.Cursor, mgr.Membership.SaveScrubProgress)
 		mgr.scrubTables()
 		if mgr.nodeCtx.Stopped() {
 			return
@@ -66,6 +74,28 @@ func (mgr *Manager) RunScrubber() {
 		mgr.scrubbed.passes.Add(1)
 		progress = storage.ScrubProgress{}
 	}
+}
+
+// selectedReplicas is a store that lists only the given replicas, which must be sorted.
+type selectedReplicas struct {
+	storage.Store
+	replicas []storage.ReplicaID
+}
+
+// Replicas implements storage.Store.
+func (s selectedReplicas) Replicas() ([]storage.State, error) {
+	states, err := s.Store.Replicas()
+	return slices.DeleteFunc(states, func(state storage.State) bool {
+		_, selected := slices.BinarySearch(s.replicas, state.Replica)
+		return !selected
+	}), err
+}
+
+// ReadEntries implements storage.OptionReader.
+func (s selectedReplicas) ReadEntries(
+	r storage.ReplicaID, lo, hi, maxBytes uint64, o storage.ReadOptions,
+) ([]*raftpb.Entry, error) {
+	return storage.ReadEntries(s.Store, r, lo, hi, maxBytes, o)
 }
 
 // waitForScrub blocks until one interval after idleSince, or until the node stops. If idleSince is
@@ -84,7 +114,7 @@ func (mgr *Manager) waitForScrub(idleSince int64) {
 
 // scrubLogs reads the entries and checkpoints from the cursor onward at the configured rate.
 // Reading corrupt data starts its repair, or quarantines its replica.
-func (mgr *Manager) scrubLogs(from storage.VerifyCursor) {
+func (mgr *Manager) scrubLogs(store storage.Store, from storage.VerifyCursor, save func(storage.ScrubProgress)) {
 	if mgr.nodeCtx.Stopped() {
 		return
 	}
@@ -96,7 +126,7 @@ func (mgr *Manager) scrubLogs(from storage.VerifyCursor) {
 	var bytesBefore int64
 
 	// fails only when the node stops
-	_ = storage.VerifyFrom(mgr.nodeCtx.Context, mgr.Store, from, func(v storage.VerifyProgress) {
+	_ = storage.VerifyFrom(mgr.nodeCtx.Context, store, from, func(v storage.VerifyProgress) {
 		read := v.Bytes - bytesBefore
 		bytesBefore = v.Bytes
 		mgr.scrubbed.bytes.Add(read)
@@ -111,7 +141,7 @@ func (mgr *Manager) scrubLogs(from storage.VerifyCursor) {
 		}
 
 		if mgr.nodeCtx.Now().Sub(savedAt) >= scrubSaveInterval {
-			mgr.Membership.SaveScrubProgress(storage.ScrubProgress{Cursor: v.Cursor})
+			save(storage.ScrubProgress{Cursor: v.Cursor})
 			savedAt = mgr.nodeCtx.Now()
 
 			// The store can grow, and its size is incomplete after a restart. A lower rate could miss

@@ -22,5 +22,5 @@
 //
 // Start reading in manager.go, then reconcile.go. Message routing is in dispatch.go and
 // replicahost.go. corruption.go decides between a repair (repair.go) and a quarantine
-// (outofservice.go).
+// (outofservice.go). damagefile.go persists the pending repairs.
 package replicamgr

@@ -81,6 +81,7 @@ type Options struct {
 	Space        SpaceMonitor
 	Membership   Membership
 	Metadata     metaclient.Submitter
+	DamageFile   File // see damagefile.go
 
 	// Replica holds the options common to all replicas. The Manager sets the per-replica fields.
 	Replica               replica.Options
@@ -112,6 +113,8 @@ type Manager struct {
 	rebuildSlots    chan struct{} // holds a token for each check of a rebuild that may start
 	repairRequests  atomic.Uint64 // total since startup
 	repairedEntries atomic.Int64  // total since startup
+	// damagedAtStart lists the replicas that awaited a repair when the node last stopped.
+	damagedAtStart []storage.ReplicaID
 	// storedMetaMembers replaces the image's members while the metadata replica waits for a repair in
 	// order to open.
 	storedMetaMembers atomic.Pointer[replica.Members]
@@ -151,6 +154,7 @@ func New(nodeCtx *nodectx.Node, r *Replicas, o Options) (*Manager, error) {
 	t := &throttle{self: nodeCtx.ID, now: nodeCtx.Now, image: nodeCtx.Image, leaderOf: o.LeaderOf}
 	mgr.Replica.Throttle = t
 	mgr.Replica.Links = links{mgr}
+	mgr.loadDamage()
 	return mgr, mgr.startLogSource(t)
 }
 

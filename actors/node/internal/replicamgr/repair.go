@@ -72,13 +72,14 @@ type repairTask struct {
 type obstacle struct {
 	first, last uint64
 	reason      string
+	source      storage.ReplicaID // 0 if the members are unknown
 }
 
 func (mgr *Manager) newRepairTask(j *repairJob) *repairTask {
 	return &repairTask{mgr: mgr, job: j, timeouts: make(map[metadata.NodeID]time.Duration)}
 }
 
-// run returns when the replica has no faults, or the node stops.
+// run returns when the job has ended, or the node stops.
 func (t *repairTask) run() {
 	node := t.mgr.nodeCtx
 	defer t.mgr.repairs.changed.Fire()
@@ -92,6 +93,8 @@ func (t *repairTask) run() {
 
 // runRound requests the damaged entries from every source, and reports whether the job has ended.
 func (t *repairTask) runRound() (done bool) {
+	t.verifyRanges()
+
 	sources := t.mgr.otherMembers(t.job.raftGroup)
 	slices.SortStableFunc(sources, func(a, b replica.Member) int {
 		return cmp.Compare(t.timeouts[a.Node], t.timeouts[b.Node])
@@ -113,6 +116,7 @@ func (t *repairTask) runRound() (done bool) {
 		return true
 	}
 
+	t.ruleOutSources(started, sources, obstacles)
 	t.diagnoseFaults(started, obstacles)
 	return false
 }
@@ -157,7 +161,7 @@ func (t *repairTask) repairFrom(source replica.Member) (obstacles []obstacle) {
 		c, err := t.request(source, next, f.damage)
 		if err != nil && !errors.Is(err, storage.ErrRepairMismatch) {
 			// The requests for the later entries would fail in the same way.
-			return append(obstacles, obstacle{first: next, last: maxIndex, reason: err.Error()})
+			return append(obstacles, obstacle{first: next, last: maxIndex, reason: err.Error(), source: source.Replica})
 		}
 
 		if c.StartTerm != 0 && !slices.Contains(t.deletedOn, source.Node) {
@@ -171,7 +175,7 @@ func (t *repairTask) repairFrom(source replica.Member) (obstacles []obstacle) {
 			err = fmt.Errorf("node %d cannot supply or rule out a copy yet; resolve its other problems", source.Node)
 		}
 		if err != nil {
-			obstacles = append(obstacles, obstacle{first: next, last: end - 1, reason: err.Error()})
+			obstacles = append(obstacles, obstacle{first: next, last: end - 1, reason: err.Error(), source: source.Replica})
 		}
 		next = end
 	}
@@ -310,7 +314,10 @@ func (t *repairTask) recheckFaults() {
 			err = f.retry()
 		}
 
-		// The next read finds any remaining part of the damage.
+		if isUnreadable(err) || errors.Is(err, storage.ErrClosed) {
+			continue // The error says nothing about the data.
+		}
+
 		isResolved := !errors.Is(err, storage.ErrCorrupt) || t.mgr.isOutOfService(t.job.replica)
 		mustQuarantine := f.damage == nil && !t.mgr.isOnlyVoter(t.job.raftGroup, t.job.replica)
 		if !isResolved && !mustQuarantine {

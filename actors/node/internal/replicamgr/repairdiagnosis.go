@@ -11,6 +11,25 @@ import (
 
 // This file sets the state of the faults that a round of requests has not repaired.
 
+// ruleOutSources records which sources of a round have no copy of each fault that it has left.
+func (t *repairTask) ruleOutSources(started time.Time, sources replica.Members, obstacles []obstacle) {
+	for _, f := range t.mgr.repairs.faultsOf(t.job.replica) {
+		// The round may have passed the entries of a newer fault before it was added.
+		if f.since.After(started) {
+			continue
+		}
+
+		var ruledOut []storage.ReplicaID
+		for _, m := range sources {
+			mayHaveCopy := func(o obstacle) bool { return o.source == m.Replica && f.overlaps(o.first, o.last) }
+			if !slices.ContainsFunc(obstacles, mayHaveCopy) {
+				ruledOut = append(ruledOut, m.Replica)
+			}
+		}
+		t.mgr.repairs.setRuledOut(f, ruledOut)
+	}
+}
+
 // diagnoseFaults updates the states of the faults that a round has left, given its start and its
 // obstacles.
 func (t *repairTask) diagnoseFaults(started time.Time, obstacles []obstacle) {

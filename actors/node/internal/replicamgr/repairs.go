@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	// maxFaults limits the faults of a replica. A later read finds a dropped fault again.
+	// maxFaults limits the faults of a replica, and separately its unverified ranges.
 	maxFaults = 1024
 	// maxQueuedChunks limits the received chunks that wait for a replica's repair task.
 	maxQueuedChunks = 4
@@ -43,7 +43,7 @@ type diagnosis struct {
 }
 
 // fault is corrupt data of a replica that remains in service. A fault is immutable, apart from its
-// diagnosis, which repairTable.mu guards.
+// diagnosis and ruledOut, which repairTable.mu guards.
 type fault struct {
 	damage *storage.Damage // nil if the scope is unknown, which only a group's only voter tolerates
 	cause  error
@@ -51,11 +51,22 @@ type fault struct {
 	since  time.Time
 
 	diagnosis
+	// ruledOut lists the members that have replied in the latest round that they have no copy. The
+	// slice is immutable.
+	ruledOut []storage.ReplicaID
 }
 
 // overlaps reports whether f includes any of the entries from first to last.
 func (f *fault) overlaps(first, last uint64) bool {
 	return f.damage != nil && f.damage.First <= last && first <= f.damage.Last
+}
+
+// entries returns the range of f, which is the entire log if its scope is unknown.
+func (f *fault) entries() entryRange {
+	if f.damage == nil {
+		return entryRange{Last: maxIndex}
+	}
+	return entryRange{First: f.damage.First, Last: f.damage.Last}
 }
 
 // narrowed returns a copy of f for a part of its entries. The caller must hold repairTable.mu.
@@ -66,16 +77,20 @@ func (f *fault) narrowed(first, last uint64) *fault {
 	return &part
 }
 
-// repairJob holds the faults of one replica. It has one task, which ends with the last fault.
+// repairJob holds the faults of one replica. It has one task, which ends when no fault and no
+// unverified range remains.
 type repairJob struct {
 	raftGroup storage.RaftGroupID
 	replica   storage.ReplicaID
+	restored  bool // it was loaded from the damage file
 	// These channels receive a token when a fault or a chunk is added.
 	faultAdded, chunkAdded chan struct{}
 
 	// These fields are guarded by repairTable.mu.
 	faults []*fault // copied on write, in the order of their detection
 	chunks []*raft.Chunk
+	// unverified holds entries that were found damaged, and may lack a fault. See unverified.go.
+	unverified []entryRange
 }
 
 // wake puts a token into a channel with a capacity of one, unless it has one.
@@ -92,9 +107,24 @@ type repairTable struct {
 	size atomic.Int64
 	// changed fires when a fault is removed or changes its state.
 	changed nodectx.Signal
+	// jobAdded fires when a replica starts to await a repair.
+	jobAdded nodectx.Signal
 
 	mu   sync.Mutex
 	jobs map[storage.ReplicaID]*repairJob
+}
+
+// addJobLocked creates the job of a replica that has none. The caller must hold t.mu.
+func (t *repairTable) addJobLocked(s storage.RaftGroupID, r storage.ReplicaID) *repairJob {
+	j := &repairJob{raftGroup: s, replica: r, faultAdded: make(chan struct{}, 1), chunkAdded: make(chan struct{}, 1)}
+	if t.jobs == nil {
+		t.jobs = make(map[storage.ReplicaID]*repairJob)
+	}
+
+	t.jobs[r] = j
+	t.size.Add(1)
+	t.jobAdded.Fire()
+	return j
 }
 
 // add records f unless an existing fault covers it. It returns the replica's job if this call
@@ -105,12 +135,7 @@ func (t *repairTable) add(s storage.RaftGroupID, r storage.ReplicaID, f *fault) 
 
 	j := t.jobs[r]
 	if j == nil {
-		j = &repairJob{raftGroup: s, replica: r, faultAdded: make(chan struct{}, 1), chunkAdded: make(chan struct{}, 1)}
-		if t.jobs == nil {
-			t.jobs = make(map[storage.ReplicaID]*repairJob)
-		}
-		t.jobs[r] = j
-		t.size.Add(1)
+		j = t.addJobLocked(s, r)
 		created = j
 	}
 
@@ -120,7 +145,11 @@ func (t *repairTable) add(s storage.RaftGroupID, r storage.ReplicaID, f *fault) 
 		}
 		return known.damage.First <= f.damage.First && f.damage.Last <= known.damage.Last
 	}
-	if len(j.faults) >= maxFaults || slices.ContainsFunc(j.faults, covers) {
+	if slices.ContainsFunc(j.faults, covers) {
+		return created
+	}
+	if len(j.faults) >= maxFaults {
+		j.addUnverifiedLocked(f.entries())
 		return created
 	}
 
@@ -161,11 +190,15 @@ func (t *repairTable) faultsOf(r storage.ReplicaID) []*fault {
 	return nil
 }
 
-// remove deletes a fault.
+// remove deletes a fault whose first entry needs no repair. Its other entries become unverified.
 func (t *repairTable) remove(j *repairJob, f *fault) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	j.faults = slices.DeleteFunc(slices.Clone(j.faults), func(other *fault) bool { return other == f })
+	if d := f.damage; d != nil && d.First < d.Last {
+		j.addUnverifiedLocked(entryRange{First: d.First + 1, Last: d.Last})
+	}
 }
 
 // removeEntries removes the entries from first to last from a job's faults.
@@ -189,12 +222,12 @@ func (t *repairTable) removeEntries(j *repairJob, first, last uint64) {
 	j.faults = remaining
 }
 
-// finish deletes a job unless it has faults, and reports whether it did.
+// finish deletes a job unless it has faults or unverified ranges, and reports whether it did.
 func (t *repairTable) finish(j *repairJob) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 
-	if len(j.faults) > 0 {
+	if len(j.faults) > 0 || len(j.unverified) > 0 {
 		return false
 	}
 	delete(t.jobs, j.replica)
@@ -214,6 +247,19 @@ func (t *repairTable) setDiagnosis(f *fault, d diagnosis) (previous faultState) 
 	return previous
 }
 
+// setRuledOut replaces the members that have no copy of a fault's entries.
+func (t *repairTable) setRuledOut(f *fault, members []storage.ReplicaID) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	f.ruledOut = members
+}
+
+// isStalledLocked reports whether j has a fault whose readers no longer wait. The caller must hold
+// repairTable.mu.
+func (j *repairJob) isStalledLocked() bool {
+	return slices.ContainsFunc(j.faults, func(f *fault) bool { return f.state != requesting })
+}
+
 // faultSummary describes the faults of a replica that have the same state.
 type faultSummary struct {
 	job     *repairJob
@@ -223,12 +269,9 @@ type faultSummary struct {
 
 // summarize returns the replicas with faults in the given state, sorted by ID.
 func (t *repairTable) summarize(state faultState) (all []faultSummary) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-
-	for _, r := range slices.Sorted(maps.Keys(t.jobs)) {
-		s := faultSummary{job: t.jobs[r]}
-		for _, f := range s.job.faults {
+	t.eachJob(func(j *repairJob) {
+		s := faultSummary{job: j}
+		for _, f := range j.faults {
 			if f.state != state {
 				continue
 			}
@@ -242,20 +285,27 @@ func (t *repairTable) summarize(state faultState) (all []faultSummary) {
 		if s.oldest.cause != nil {
 			all = append(all, s)
 		}
-	}
+	})
 	return all
 }
 
-// stalledJobs returns the jobs with a fault whose readers no longer wait, sorted by replica ID.
-func (t *repairTable) stalledJobs() (all []*repairJob) {
+// eachJob calls f for each job in order of replica ID. It holds t.mu during the calls.
+func (t *repairTable) eachJob(f func(*repairJob)) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 
 	for _, r := range slices.Sorted(maps.Keys(t.jobs)) {
-		if slices.ContainsFunc(t.jobs[r].faults, func(f *fault) bool { return f.state != requesting }) {
-			all = append(all, t.jobs[r])
-		}
+		f(t.jobs[r])
 	}
+}
+
+// stalledJobs returns the jobs with a fault whose readers no longer wait, sorted by replica ID.
+func (t *repairTable) stalledJobs() (all []*repairJob) {
+	t.eachJob(func(j *repairJob) {
+		if j.isStalledLocked() {
+			all = append(all, j)
+		}
+	})
 	return all
 }
 

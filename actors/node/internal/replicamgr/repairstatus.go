@@ -32,8 +32,57 @@ const maxReportedRanges = 8
 // RepairedEntries returns the number of entries that were repaired since the node started.
 func (mgr *Manager) RepairedEntries() int64 { return mgr.repairedEntries.Load() }
 
-// CorruptLogs describes the replicas with corrupt data whose reads fail.
-func (mgr *Manager) CorruptLogs() (all []clusterhealth.Condition) {
+// PendingRepairs describes the replicas that await a repair, sorted by replica ID.
+func (mgr *Manager) PendingRepairs() (all []clusterhealth.PendingRepair) {
+	mgr.repairs.eachJob(func(j *repairJob) {
+		if len(j.faults) > 0 || len(j.unverified) > 0 {
+			all = append(all, clusterhealth.PendingRepair{
+				RaftGroup: j.raftGroup, Replica: j.replica, RuledOut: j.ruledOutLocked(),
+			})
+		}
+	})
+	return all
+}
+
+// ruledOutLocked returns the members that have no copy of any damaged entry of j. The caller must
+// hold repairTable.mu.
+func (j *repairJob) ruledOutLocked() []storage.ReplicaID {
+	// No member was asked for the unverified entries. While the faults are at their limit, none
+	// will be, so these entries could block all restarts permanently.
+	if len(j.faults) == 0 || j.canVerifyLocked() {
+		return nil
+	}
+
+	ruledOut := slices.Clone(j.faults[0].ruledOut)
+	for _, f := range j.faults[1:] {
+		ruledOut = slices.DeleteFunc(ruledOut, func(r storage.ReplicaID) bool { return !slices.Contains(f.ruledOut, r) })
+	}
+	return ruledOut
+}
+
+// CorruptLogs describes the replicas with corrupt data whose reads fail, and those that were
+// damaged before the node started and have no diagnosis yet.
+func (mgr *Manager) CorruptLogs() []clusterhealth.Condition {
+	// In this order, a diagnosis between the two calls cannot hide a replica.
+	all := slices.Concat(mgr.undiagnosedLogs(), mgr.diagnosedLogs())
+
+	// A job outlives its deleted replica until its next round.
+	return slices.DeleteFunc(all, func(c clusterhealth.Condition) bool { return mgr.Disk.IsRemoved(c.Replica) })
+}
+
+func (mgr *Manager) undiagnosedLogs() (all []clusterhealth.Condition) {
+	mgr.repairs.eachJob(func(j *repairJob) {
+		if j.restored && !j.isStalledLocked() {
+			all = append(all, clusterhealth.Condition{
+				RaftGroup: j.raftGroup, Replica: j.replica, Kind: clusterhealth.RepairWaiting,
+				Detail: "it was damaged before the node restarted; wait while the node verifies and repairs it",
+			})
+		}
+	})
+	return all
+}
+
+func (mgr *Manager) diagnosedLogs() (all []clusterhealth.Condition) {
 	for _, s := range slices.Concat(mgr.repairs.summarize(noCopy), mgr.repairs.summarize(waiting)) {
 		detail := s.oldest.cause.Error()
 		if len(s.offsets) > maxReportedRanges {

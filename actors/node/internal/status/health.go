@@ -110,7 +110,7 @@ func (o *Observer) collectReports(
 				mu.Lock()
 				defer mu.Unlock()
 				emptyDisks[id] = true
-			} else if r, ok := o.fetchReport(ctx, id); ok {
+			} else if r, ok := o.FetchReport(ctx, id); ok {
 				mu.Lock()
 				defer mu.Unlock()
 				all[id] = r
@@ -121,7 +121,8 @@ func (o *Observer) collectReports(
 	return all, emptyDisks
 }
 
-func (o *Observer) fetchReport(ctx context.Context, id metadata.NodeID) (r clusterhealth.Report, ok bool) {
+// FetchReport returns the health report of a node. ok is false if it is down or does not respond.
+func (o *Observer) FetchReport(ctx context.Context, id metadata.NodeID) (r clusterhealth.Report, ok bool) {
 	if !o.nodeCtx.Alive(id) {
 		return r, false
 	}

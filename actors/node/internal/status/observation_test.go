@@ -44,6 +44,7 @@ func (stubDeps) CaughtUp(storage.RaftGroupID, storage.ReplicaID) bool    { retur
 func (stubDeps) InSync(storage.RaftGroupID, storage.ReplicaID) bool      { return true }
 func (stubDeps) Draining() bool                                          { return false }
 func (stubDeps) Lost() []replicamgr.Loss                                 { return nil }
+func (stubDeps) PendingRepairs() []clusterhealth.PendingRepair           { return nil }
 func (stubDeps) CorruptLogs() []clusterhealth.Condition                  { return nil }
 func (stubDeps) UnreadableLogs() []clusterhealth.Condition               { return nil }
 func (stubDeps) RepairedEntries() int64                                  { return 0 }

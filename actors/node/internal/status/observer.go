@@ -55,6 +55,7 @@ type LeaderTracker interface {
 type ReplicaManager interface {
 	Lost() []replicamgr.Loss
 	CorruptLogs() []clusterhealth.Condition
+	PendingRepairs() []clusterhealth.PendingRepair
 	UnreadableLogs() []clusterhealth.Condition
 	// SnapshotsRestored returns the number of snapshots installed since startup.
 	SnapshotsRestored() int64

@@ -200,6 +200,7 @@ func (o *Observer) buildReport(ctx context.Context) clusterhealth.Report {
 		})
 	}
 	r.Quarantined = o.quarantined()
+	r.PendingRepairs = o.ReplicaMgr.PendingRepairs()
 
 	r.Confirmed = make([]storage.ReplicaID, 0, len(o.Replicas.All()))
 	var toQuery []*replica.Ref
