@@ -5,13 +5,13 @@ import (
 	"encoding/json"
 	"fmt"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/troupe-mq/troupe/actors/component/clusterinfo"
+	"github.com/troupe-mq/troupe/storage/panics"
 )
 
 // QueryLogins returns one broker's report, which is empty if the broker provides none, like Kafka.
@@ -57,7 +57,7 @@ func (cl Client) FindPlainUsers(ctx context.Context, users ...string) (found Pla
 
 	ids := metadata.Brokers.NodeIDs()
 	reports, errs := make([]clusterinfo.LoginReport, len(ids)), make([]error, len(ids))
-	var queries sync.WaitGroup
+	var queries panics.Group
 	for i, id := range ids {
 		queries.Go(func() {
 			reports[i], errs[i] = QueryLogins(ctx, cl.Raw.Broker(int(id)), clusterinfo.LoginQuery{Users: users})

@@ -19,7 +19,7 @@ func AddIfExistsFlag(c *cobra.Command, ifExists *bool) {
 // AlterResult is like NewResult for a change of settings or quotas.
 func AlterResult(name string, dryRun bool, err error, message string) Result {
 	if errors.Is(err, kerr.ResourceNotFound) {
-		message += ": " + NoMatchHint
+		message += "; --if-exists ignores this"
 	}
 	return NewResult(name, IfElse(dryRun, "would be altered", "altered"), err, message)
 }
