@@ -38,9 +38,9 @@ func TestGroupLagIgnoresOtherGroupsOfHiddenTopics(t *testing.T) {
 	checkLags := func(ctx context.Context, client adminclient.Client, known []string) error {
 		lags, err := client.LoadOffsetLags(ctx, names)
 		for _, name := range names {
-			total, ok := adminclient.CompleteLag(lags[name])
-			isWrong := ok && total != 1
-			if isWrong || ok != slices.Contains(known, name) {
+			total := adminclient.TotalLag(lags[name])
+			isWrong := total.IsKnown() && total.Lag != 1
+			if isWrong || total.IsKnown() != slices.Contains(known, name) {
 				return errors.Join(fmt.Errorf("%s has the lag %+v", name, lags[name]), err)
 			}
 		}

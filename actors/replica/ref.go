@@ -9,6 +9,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/security/authz"
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/protocol/coordination/txn"
+	"github.com/troupe-mq/troupe/protocol/lag"
 	"github.com/troupe-mq/troupe/raft/partition"
 	"github.com/troupe-mq/troupe/storage"
 )
@@ -87,24 +88,25 @@ type Ref struct {
 	Replica       storage.ReplicaID
 	FinalCounters *FinalCounters
 
-	send             Mailbox
-	members          atomic.Pointer[Members]
-	fetched          atomic.Uint64 // bytes returned to consumers
-	fetchesOfDeleted atomic.Uint64 // consumer fetches below the log start
-	membership       atomic.Pointer[Membership]
-	bytes            atomic.Int64
-	idle             atomic.Pointer[idleState]
-	lastIdle         *idleState // accessed only by StayedIdle
-	transferring     atomic.Bool
-	leaderLostAt     atomic.Int64 // see LeaderLostAt; Unix milliseconds
-	startDelay       atomic.Int32 // remaining ticks of Options.StartDelayTicks
-	permit           electionPermit
-	health           HealthSource
-	stalled          atomic.Bool
-	confirmed        atomic.Bool
-	committed        atomic.Uint64
-	followerReads    followerReadTracker
-	published        publishedStatus
+	send               Mailbox
+	members            atomic.Pointer[Members]
+	fetched            atomic.Uint64 // bytes returned to consumers
+	fetchesOfDeleted   atomic.Uint64 // consumer fetches below the log start
+	lastFetchOfDeleted atomic.Int64  // Unix milliseconds
+	membership         atomic.Pointer[Membership]
+	bytes              atomic.Int64
+	idle               atomic.Pointer[idleState]
+	lastIdle           *idleState // accessed only by StayedIdle
+	transferring       atomic.Bool
+	leaderLostAt       atomic.Int64 // see LeaderLostAt; Unix milliseconds
+	startDelay         atomic.Int32 // remaining ticks of Options.StartDelayTicks
+	permit             electionPermit
+	health             HealthSource
+	stalled            atomic.Bool
+	confirmed          atomic.Bool
+	committed          atomic.Uint64
+	followerReads      followerReadTracker
+	published          publishedStatus
 	viewPublisher
 }
 
@@ -131,8 +133,22 @@ func (r *Ref) IsTransferringLeadership() bool { return r.transferring.Load() }
 // AddFetchedBytes counts bytes returned to consumers.
 func (r *Ref) AddFetchedBytes(bytes int) { r.fetched.Add(uint64(bytes)) }
 
-// CountFetchOfDeleted counts a consumer's fetch whose position is below the log start.
-func (r *Ref) CountFetchOfDeleted() { r.fetchesOfDeleted.Add(1) }
+// CountFetchOfDeleted counts a consumer's fetch whose position is the given number of offsets below
+// the log start, unless they may all be transaction markers.
+func (r *Ref) CountFetchOfDeleted(now time.Time, offsets int64) {
+	if offsets > lag.MaxMarkers {
+		r.lastFetchOfDeleted.Store(now.UnixMilli())
+		r.fetchesOfDeleted.Add(1)
+	}
+}
+
+// FetchesOfDeleted returns the number of counted fetches and the time of the last one, or zeros.
+func (r *Ref) FetchesOfDeleted() (n uint64, last time.Time) {
+	if n = r.fetchesOfDeleted.Load(); n > 0 {
+		last = time.UnixMilli(r.lastFetchOfDeleted.Load())
+	}
+	return n, last
+}
 
 // Membership returns the replica's published Raft membership. The result is read-only.
 func (r *Ref) Membership() *Membership { return r.membership.Load() }

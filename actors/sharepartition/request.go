@@ -125,8 +125,8 @@ type fetchProgress struct {
 
 func (r *FetchRequest) run(now int64, p *actor) {
 	view := p.target.Replica.View()
-	if p.delivery.Progress().Oldest < view.LogStart {
-		p.target.Replica.CountFetchOfDeleted()
+	if oldest := p.delivery.Progress().Oldest; oldest < view.LogStart {
+		p.target.Replica.CountFetchOfDeleted(time.UnixMilli(now), view.LogStart-oldest)
 	}
 	p.delivery.Trim(view.LogStart)
 	p.traces.trim(view.LogStart)

@@ -1,41 +1,38 @@
 package telemetry
 
-import (
-	"time"
-
-	"github.com/troupe-mq/troupe/actors/node"
-)
+import "github.com/troupe-mq/troupe/actors/node"
 
 var lagFamilies = []metricFamily{
 	{"troupe.group.lag_records", gauge, "{record}", []string{"group", "topic", "partition"},
 		"Consumer lag in records: the offsets that a consumer or share group has yet to process, " +
-			"reported by the coordinator. Aggregation: sum.",
+			"reported by the coordinator. It omits partitions without a commit. Aggregation: sum.",
 		readConsumerLag(aggregateSum, func(l *node.PartitionLag) (float64, bool) { return float64(l.Records), true })},
 	{"troupe.group.lag", gauge, "s", []string{"group", "topic", "partition"},
 		"Consumer lag in seconds: the time for which the group's first unprocessed record has been in the " +
 			"log, or 0 if the group has caught up. Aggregation: maximum.",
-		readTimeLag(func(l *node.PartitionLag) time.Duration { return l.TimeLag })},
+		readTimeLag},
 	{"troupe.group.confirmed_lag", gauge, "s", []string{"group", "topic"},
-		"Consumer lag in seconds, for alerting. A partition without a committed offset counts only from " +
-			"its next append, because its consumer may have started at the log end. Aggregation: maximum.",
-		readTimeLag((*node.PartitionLag).ConfirmedTimeLag)},
+		"Consumer lag in seconds by topic, for alerting. Aggregation: maximum.",
+		readTimeLag},
 	{"troupe.group.uncommitted_partitions", gauge, "{partition}", []string{"group", "topic"},
-		"Number of assigned partitions that contain records but have no committed offset. Aggregation: sum.",
+		"Number of partitions that contain records but have no committed offset, if they are assigned or the " +
+			"group has a commit in their topic. Aggregation: sum.",
 		readConsumerLag(aggregateSum, func(l *node.PartitionLag) (float64, bool) {
-			return boolToFloat(l.Uncommitted && l.Records > 0), true
+			return boolToFloat(l.Uncommitted && l.Records != 0) + float64(l.Unlisted), true
 		})},
 	{"troupe.group.lost_offsets", gauge, "{offset}", []string{"group", "topic"},
-		"Total number of offsets that were deleted before the group committed them. Aggregation: sum.",
-		readConsumerLag(aggregateSum, func(l *node.PartitionLag) (float64, bool) { return float64(l.Loss.Offsets), true })},
+		"Number of offsets from the group's commit to the log start, which were deleted before the group " +
+			"committed them. Aggregation: sum.",
+		readConsumerLag(aggregateSum, func(l *node.PartitionLag) (float64, bool) { return float64(l.Deleted), true })},
 	{"troupe.group.last_loss_timestamp", gauge, "s", []string{"group", "topic"},
-		"Unix time at which the group last lost records, or 0. It does not advance while an unassigned partition " +
-			"remains at the same offset. Aggregation: maximum.",
+		"Unix time at which this coordinator last saw a commit more than 16 offsets below the log start, or 0. " +
+			"It ignores topics that the group's members have left. Aggregation: maximum.",
 		readConsumerLag(aggregateMax, func(l *node.PartitionLag) (float64, bool) {
-			return float64(l.Loss.Time / 1000), true
+			return float64(max(l.LastOvertaken.Unix(), 0)), true
 		})},
 	{"troupe.group.retention_used_percent", gauge, "{percent}", []string{"group", "topic"},
 		"Age of the group's first unprocessed record or size of its backlog, as a percentage of retention.ms or " +
-			"retention.bytes. It is 0 once the record is lost. Aggregation: maximum.",
+			"retention.bytes. It is 0 once the record is deleted. Aggregation: maximum.",
 		readConsumerLag(aggregateMax, func(l *node.PartitionLag) (float64, bool) { return 100 * l.RetentionUsed, true })},
 	{"troupe.group.lag_sample_age", gauge, "s", []string{"group"},
 		"Age of the oldest measurement in the group's lag, in seconds. It exceeds 20 while a coordinator, " +
@@ -47,12 +44,10 @@ var lagFamilies = []metricFamily{
 		}},
 }
 
-// readTimeLag returns a collector for the maximum time lag. It ignores records without a timestamp.
-func readTimeLag(get func(*node.PartitionLag) time.Duration) func(*scrapeData, *pointSet) {
-	return readConsumerLag(aggregateMax, func(l *node.PartitionLag) (float64, bool) {
-		return get(l).Seconds(), !l.Unread
-	})
-}
+// readTimeLag collects the maximum time lag. It ignores the partitions in which it is unknown.
+var readTimeLag = readConsumerLag(aggregateMax, func(l *node.PartitionLag) (float64, bool) {
+	return l.TimeLag.Seconds(), !l.Unread
+})
 
 // readConsumerLag returns a collector for the groups whose lag is complete. It ignores negative
 // values, and omits a series if the value of any of its partitions is not measured.

@@ -23,8 +23,10 @@ func TestLagIsCompleteOrAbsent(t *testing.T) {
 		},
 		"no timestamp": {[]node.PartitionLag{{Records: 1, TimeLag: lag.Unknown}}, [4]float64{6, 60, 60, 0}},
 		"no commit": {
-			[]node.PartitionLag{{Records: 1, TimeLag: time.Hour, Uncommitted: true}}, [4]float64{6, 3600, 60, 1},
+			[]node.PartitionLag{{Records: lag.Unknown, TimeLag: lag.Unknown, Uncommitted: true}},
+			[4]float64{5, 60, 60, 1},
 		},
+		"unlisted": {[]node.PartitionLag{{Unlisted: 2}}, [4]float64{5, 60, 60, 2}},
 	} {
 		o := newObservation(0)
 		o.Groups = []node.GroupStats{

@@ -29,7 +29,7 @@ var partitionFamilies = []metricFamily{
 		"Total size of the record batches returned to consumers, in bytes.",
 		readReplicaCounter(func(c replica.Counters) uint64 { return c.FetchedBytes })},
 	{"troupe.fetch.deleted", counter, "{fetch}", partitionLabels,
-		"Total number of fetches at an offset that had been deleted, whose consumers may have lost records.",
+		"Total number of fetches more than 16 offsets below the log start, whose consumers missed these offsets.",
 		readReplicaCounter(func(c replica.Counters) uint64 { return c.FetchesOfDeleted })},
 	{"troupe.partition.high_watermark", gauge, "{offset}", partitionLabels,
 		"High watermark: the offset after this replica's last committed record. Aggregation: sum.",

@@ -224,10 +224,10 @@ groups:
         annotations:
           summary: 'Group {{ $labels.group }} has no members, and has left a few records of {{ $labels.topic }} unread.'
           runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupegroupabandoned
-      # The time of the last loss is stored, so neither a failover nor a resumed consumer ends this alert early.
+      # A new coordinator does not know the earlier times, so the range covers the whole hour.
       - alert: TroupeConsumerLostRecords
         expr: >-
-          time() - max by (cluster_id, group, topic) (max_over_time(troupe_group_last_loss_timestamp_seconds[5m]))
+          time() - max by (cluster_id, group, topic) (max_over_time(troupe_group_last_loss_timestamp_seconds[1h]))
           < 3600
         labels: {severity: warning}
         annotations:

@@ -144,7 +144,7 @@ tests:
       - series: troupe_group_last_loss_timestamp_seconds{cluster_id="bad", instance="1", group="g", topic="t"}
         values: 0x69 4200x5 stale
       - series: troupe_group_last_loss_timestamp_seconds{cluster_id="bad", instance="2", group="g", topic="t"}
-        values: _x78 4200x70
+        values: _x78 0x70
       - series: troupe_group_retention_used_percent{cluster_id="bad", group="g", topic="t"}
         values: 0x60 90x20 0x60
       - series: troupe_group_retention_used_percent{cluster_id="ok", group="g", topic="t"}
@@ -166,6 +166,13 @@ tests:
               summary: Records of t were deleted before group g committed them.
               runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupeconsumerlostrecords
       - {alertname: TroupeConsumerNearRetention, eval_time: 77m}
+      - alertname: TroupeConsumerLostRecords
+        eval_time: 129m
+        exp_alerts:
+          - exp_labels: {severity: warning, cluster_id: bad, group: g, topic: t}
+            exp_annotations:
+              summary: Records of t were deleted before group g committed them.
+              runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupeconsumerlostrecords
       - {alertname: TroupeConsumerLostRecords, eval_time: 131m}
   # A failed fetch alerts for its topic, for an hour.
   - interval: 1m

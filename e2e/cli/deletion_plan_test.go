@@ -5,9 +5,6 @@ import (
 	"fmt"
 	"strings"
 	"testing"
-	"time"
-
-	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/troupe-mq/troupe/e2e/internal/inprocess"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
@@ -40,30 +37,23 @@ func TestDeletionPlanListsEveryGroup(t *testing.T) {
 	}
 }
 
-// After its consumer has left, only its loss connects a group to a partition without a commit.
-func TestDeletionPlanCountsPartitionWithLossButNoCommit(t *testing.T) {
-	s := shell{t: t, cluster: inprocess.Start(t, troupetest.Nodes(1), troupetest.Topic("orders", 2))}
-	s.mustRun("", "produce orders -p 0 a b c")
-	s.mustRun("", "group reset billing --to 1 --topic orders:0 --yes")
-	consumer := s.client(kgo.ConsumerGroup("billing"), kgo.ConsumeTopics("orders"), kgo.DisableAutoCommit())
-	consumer.PollFetches(t.Context())
-
-	// The coordinator counts a loss only after it has sampled the assignment.
-	var written int
-	polltest.Eventually(t, "the loss", func(context.Context) error {
-		s.mustRun(strings.Repeat("x\n", 10), "produce orders -p 1")
-		written += 10
-		s.mustRun("", fmt.Sprintf("topic trim orders -p 1 --to %d --yes", written-5))
-		s.cluster.AdvanceTime(10 * time.Second)
-		if out := s.mustRun("", "group list --format json"); strings.Contains(out, `"lost": 0`) {
-			return fmt.Errorf("got %s", out)
-		}
-		return nil
-	})
-	consumer.Close()
-
+func TestTotalsNamePartitionsWithoutCommit(t *testing.T) {
+	s := shell{t: t, cluster: inprocess.Start(t, troupetest.Nodes(1), troupetest.Topic("orders", 3))}
 	s.checkCommands(
-		expect{line: "group list --format json", out: `"lag": 7,`},
-		expect{line: "topic delete orders --dry-run", out: "billing (7 offsets)"},
+		expect{line: "produce orders -p 0 a b c"},
+		expect{line: "group reset billing --to 1 --topic orders:0 --yes"},
+		expect{line: "produce orders -p 1", in: strings.Repeat("x\n", 50)},
+		expect{line: "topic trim orders -p 1 --to 10 --yes"},
+
+		expect{line: "group list --format json", out: `"lag": 2, "lost": 0, "offsets_without_commit": 40`},
+		expect{line: "group describe billing --format json", out: `"total_lag": 2, "offsets_without_commit": 40`},
+		expect{line: "group describe billing", out: "orders 1 - 50 - - -"},
+		expect{line: "top -n 1 --interval 200ms --format json", out: `"offsets_without_commit":`},
+		expect{line: "topic delete orders --dry-run", out: "billing (2 offsets, and 40 in partitions without a commit)"},
+		expect{line: "explain lag billing --watch 0s", out: "this omits 40 offsets in partitions without a commit"},
+		expect{line: "explain lag billing --watch 0s", out: "the first records of orders-1 have been deleted"},
 	)
+	if got := s.awaitSampledLags("billing", 1)[0].Unlisted; got != 1 {
+		t.Errorf("got %d partitions without a commit for the metric, want 1", got)
+	}
 }

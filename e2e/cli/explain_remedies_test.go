@@ -21,7 +21,6 @@ import (
 	"github.com/troupe-mq/troupe/cmd/troupe/cli/explain"
 	"github.com/troupe-mq/troupe/e2e/internal/inprocess"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
-	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // operator follows the remedies for a group that consumes the topic of the same name.
@@ -39,9 +38,9 @@ func TestExplainLagRemedies(t *testing.T) {
 	followed := map[string]bool{"cluster status": true} // This shell lacks the command, which only reads.
 	ran := 0
 	cases := map[string]func(operator){
-		"stopped": followStopped, "resumed": followResumed, "processed": followProcessed, "beyond": followBeyondEnd,
+		"stopped": followStopped, "throttled": followThrottled, "processed": followProcessed, "beyond": followBeyondEnd,
 		"moved": followMoved, "poisoned": followPoisoned, "blocked": followBlocked, "slow": followSlow,
-		"uncommitted": followUncommitted, "emptied": followEmptied,
+		"uncommitted": followUncommitted, "crashing": followCrashLoop, "new": followFirstRecord,
 	}
 	for name, follow := range cases {
 		t.Run(name, func(t *testing.T) {
@@ -57,7 +56,8 @@ func TestExplainLagRemedies(t *testing.T) {
 	}
 
 	command := regexp.MustCompile(`"troupe (consume|[a-z]+ [a-z-]+)`)
-	for _, file := range []string{"group", "offset_remedies", "retention", "transaction", "trend"} {
+	files := []string{"group", "missing_commits", "offset_remedies", "retention", "stall", "transaction", "trend"}
+	for _, file := range files {
 		source, err := os.ReadFile("../../actors/monitoring/diagnosis/" + file + ".go")
 		if err != nil {
 			t.Fatal(err)
@@ -71,38 +71,43 @@ func TestExplainLagRemedies(t *testing.T) {
 }
 
 func followStopped(o operator) {
-	o.trim(6)
+	o.checkCommands(expect{line: "produce stopped", in: strings.Repeat("record\n", 20)})
+	o.trim(26)
 	findings := o.explain(diagnosis.RecordsDeleted, diagnosis.NoConsumers)
 	if first := findings[1].Remedies[0]; !strings.HasPrefix(first, "troupe group reset") {
 		o.t.Errorf("got the first remedy %q, want the reset before the start of the consumers", first)
 	}
 	o.follow(findings, "topic describe")
 	o.follow(findings, "group reset")
-	o.checkNextOffset(6)
-	o.checkText(o.explain(diagnosis.RecordsDeleted, diagnosis.NoConsumers), "has lost 4 offsets", true)
+	o.checkNextOffset(26)
+	o.explain(diagnosis.NoConsumers)
 
 	o.follow(findings, "group delete")
 	o.checkCommands(expect{line: "explain lag stopped", err: "not found", code: 1})
 }
 
-// Consumers that start without the reset jump to the log end.
-func followResumed(o operator) {
-	o.trim(6)
-	o.awaitStoredLoss(o.name, 4)
-	o.commit(10)
-	findings := o.explain(diagnosis.RecordsDeleted)
-	o.checkText(findings, "also skipped up to 4 offsets", true)
-	o.follow(findings, "group reset")
-	o.checkNextOffset(6)
+func followThrottled(o operator) {
+	o.checkCommands(
+		expect{line: "produce throttled --compression none", in: strings.Repeat(strings.Repeat("x", 1000)+"\n", 50)},
+		expect{line: "quota alter --client-id throttled --set consumer_byte_rate=1024"},
+	)
+	member := o.member(o.name, o.name)
+	defer member.Close()
+	go func() {
+		for !member.PollFetches(context.Background()).IsClientClosed() {
+		}
+	}()
 
-	o.commit(10)
-	o.checkText(o.explain(diagnosis.RecordsDeleted), "skipped", false)
+	o.awaitOutput(expect{line: "explain lag throttled --watch 0s", out: "a quota throttles client throttled of User:"})
+	findings := o.diagnose(o.observe(), diagnosis.NotCommitting)
+	o.checkText(findings, "troupe group skip", false)
+	o.follow(findings, "quota list")
 }
 
-// The deletion of only the committed offset is no loss, but also invalidates the position.
+// Even a gap that may consist of markers invalidates the position.
 func followProcessed(o operator) {
 	o.trim(3)
-	o.follow(o.explain(diagnosis.NoConsumers), "group reset")
+	o.follow(o.explain(diagnosis.RecordsDeleted, diagnosis.NoConsumers), "group reset")
 	o.checkNextOffset(3)
 }
 
@@ -111,24 +116,46 @@ func followUncommitted(o operator) {
 	o.checkCommands(
 		expect{line: "topic add-partitions uncommitted --to 3"},
 		expect{line: "produce uncommitted --partition 1 record"},
-		expect{line: "explain lag uncommitted --watch 0s", out: "this omits uncommitted-1, without a commit"},
+		expect{line: "explain lag uncommitted --watch 0s", out: "this omits 1 offset in partitions without a commit"},
 	)
-	o.checkText(o.explain(diagnosis.NoConsumers), "for the records in uncommitted-1]", true)
+	o.checkText(o.explain(diagnosis.NoCommit, diagnosis.NoConsumers), "no commit in uncommitted-1,", true)
 
 	o.commit(10)
-	o.follow(o.explain(diagnosis.NoConsumers), "group reset")
+	o.follow(o.explain(diagnosis.NoCommit), "group reset")
 	o.checkNextOffset(0)
 }
 
-// A few deleted offsets at the log end may have been records or transaction markers.
-func followEmptied(o operator) {
-	o.checkCommands(expect{line: "group describe emptied --format json", out: `"lost": 0`})
+// Restarts at the same offset are a fault sooner than the mere absence of a commit.
+func followCrashLoop(o operator) {
+	o.checkCommands(expect{line: "produce crashing", in: strings.Repeat("record\n", 20)})
+	o.commit(20)
 
-	// The coordinator counts the records only if it has sampled them before their deletion.
-	o.trim(10)
-	o.explain(diagnosis.RecordsDeleted)
-	if got := o.run("", "group", "describe", o.name, "--format", "json").out; strings.Contains(got, `"lost": 0`) {
-		o.t.Errorf("got %s, want a loss that is counted or unknown", got)
+	var g diagnosis.Group
+	var history []diagnosis.Sample
+	for range 3 {
+		member := o.member(o.name, o.name)
+		pollOne(o.t, member)
+		g = o.observe()
+		history = append(history, g.History...)
+		member.Close()
+	}
+
+	g.History, g.Time = history, time.Now().Add(diagnosis.Window)
+	findings := o.diagnose(g, diagnosis.NotCommitting)
+	o.checkText(findings, "has not advanced from offset 20 of crashing-0", true)
+	o.follow(findings, "group skip")
+	o.checkNextOffset(21)
+}
+
+func followFirstRecord(o operator) {
+	o.checkCommands(expect{line: "group delete new --yes"})
+	member := o.member(o.name, o.name)
+	defer member.Close()
+	pollOne(o.t, member)
+
+	findings := o.explain(diagnosis.NoCommit)
+	if record := o.follow(findings, "consume"); findings[0].Fault || !contains(record, `"offset":0`) {
+		o.t.Errorf("got %+v and %s, want a note that names the first record", findings, record)
 	}
 }
 
@@ -216,6 +243,7 @@ func followSlow(o operator) {
 	o.checkNextOffset(2)
 
 	o.commit(10)
+	inconclusive[0].Remedies[0] += " --watch 0s" // The last flag wins.
 	o.follow(inconclusive, "explain lag")
 }
 
@@ -235,19 +263,18 @@ func (o operator) observe() diagnosis.Group {
 	o.t.Helper()
 	ctx := o.t.Context()
 	described, err := o.admin.DescribeAnyGroup(ctx, o.name)
-	err = errors.Join(err, o.admin.LoadCommittedAndLosses(ctx, described))
+	err = errors.Join(err, o.admin.LoadCommittedAndSkips(ctx, described))
 
-	g := diagnosis.Group{Name: o.name, State: described.State, Members: len(described.Members), Time: time.Now()}
-	g.Partitions = evidence.GroupPartitions(described)
-	err = errors.Join(err, evidence.LoadOffsets(ctx, o.admin.Raw, g.Partitions))
-	lags := evidence.Lags(described, g.Partitions)
-	if err := errors.Join(err, o.admin.ResolveLag(ctx, adminclient.LagOptions{TimeLag: true}, lags)); err != nil {
+	g, lags, loadErr := evidence.LoadGroup(ctx, o.admin.Raw, described)
+	err = errors.Join(err, loadErr, o.admin.ResolveLag(ctx, adminclient.LagOptions{TimeLag: true}, lags))
+	if err != nil {
 		o.t.Fatal(err)
 	}
 	evidence.SetLag(g.Partitions, lags)
+	evidence.LoadTraffic(ctx, o.admin, described, &g)
 
 	g.History = []diagnosis.Sample{g.Sample()}
-	g.Time = g.Time.Add(diagnosis.Window)
+	g.Time = g.Time.Add(diagnosis.MaxHistory)
 	return g
 }
 
@@ -324,25 +351,4 @@ func (o operator) commit(offset int64) {
 func (o operator) trim(offset int64) {
 	o.t.Helper()
 	o.checkCommands(expect{line: fmt.Sprintf("topic trim %s --to %d --yes", o.name, offset)})
-}
-
-// awaitStoredLoss advances the time by one lag sample at a time, until the coordinator has stored
-// the given number of lost offsets.
-func (s shell) awaitStoredLoss(group string, want int64) {
-	s.t.Helper()
-	admin := adminclient.New(s.client())
-	polltest.Eventually(s.t, "the loss is stored", func(ctx context.Context) error {
-		s.cluster.AdvanceTime(10 * time.Second)
-		g, _ := admin.DescribeAnyGroup(ctx, group)
-		err := admin.LoadCommittedAndLosses(ctx, g)
-
-		var lost int64
-		for _, p := range g.Losses {
-			lost += p.Loss.Offsets
-		}
-		if lost != want {
-			return fmt.Errorf("got %+v and error %v, want %d lost offsets", g.Losses, err, want)
-		}
-		return nil
-	})
 }

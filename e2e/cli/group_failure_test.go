@@ -151,7 +151,7 @@ func TestTopShowsUnknownLagOfDeniedGroup(t *testing.T) {
 	s.commitGroups(2)
 	s.deny("describe,read", "--group g1")
 	s.checkCommands(expect{
-		line: "top -n 1 --interval 200ms", out: "g0 1 - - g1 - - -",
+		line: "top -n 1 --interval 200ms", out: "g0 1 - - 0 g1 - - - -",
 		err: "the lag of some groups is unknown or inexact (see `troupe group describe`): GROUP_AUTHORIZATION_FAILED",
 	})
 }

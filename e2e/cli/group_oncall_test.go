@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"os"
 	"regexp"
-	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -15,7 +14,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/troupe-mq/troupe/actors/broker/hooks"
 	"github.com/troupe-mq/troupe/actors/client/adminclient"
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
 	"github.com/troupe-mq/troupe/cmd/troupe/cli/groups"
@@ -53,83 +51,6 @@ func (s shell) awaitEvent(pattern string) {
 		}
 		return errors.New("not logged")
 	})
-}
-
-func TestGroupLossSurvivesResumeAndFailover(t *testing.T) {
-	s := shell{t: t, cluster: inprocess.Start(t, troupetest.Nodes(3), troupetest.Topic("orders", 1))}
-	explain := guideCommand(t, "Is a consumer losing records?") + " --watch 0s"
-	s.checkCommands(
-		expect{line: "topic alter orders --set retention.ms=-1 --set retention.bytes=100000 --yes"},
-		expect{line: "produce orders first"},
-		expect{line: "group reset billing --to 1 --topic orders --yes"},
-		expect{line: "produce orders --compression none", in: strings.Repeat(strings.Repeat("x", 10_000)+"\n", 9)},
-	)
-	s.awaitEvent(`group.records_at_risk.*billing.*orders.*retention.bytes`)
-	s.awaitOutput(expect{line: explain, out: "% of retention.bytes"})
-
-	admin := adminclient.New(s.client())
-	if deleted, err := admin.DeleteRecords(t.Context(), ordersAt(8)); errors.Join(err, deleted.Error()) != nil {
-		t.Fatal(err, deleted.Error())
-	}
-	s.awaitEvent(`group.records_lost.*billing.*orders.*offsets\W+7`)
-	s.awaitStoredLoss("billing", 7)
-
-	s.checkCommands(expect{line: "consume orders -g billing -n 2"})
-	coordinator := admin.FindGroupCoordinators(t.Context(), "billing")["billing"].NodeID
-	s.cluster.Stop(int(coordinator))
-	s.cluster.Restart(int(coordinator))
-	s.checkCommands(
-		expect{line: "group list --format json", out: `"lag": 0, "lost": 7`},
-		expect{line: "group describe billing", out: "orders 0 10 10 0 0 7"},
-	)
-	s.awaitOutput(expect{line: explain, out: "lost 7 offsets in total it has resumed"})
-}
-
-// Partitions without a commit and share groups lose the offsets that their lag counted. The count
-// outlives the members and the coordinator.
-func TestGroupLossWithoutCommit(t *testing.T) {
-	s := shell{t: t, cluster: inprocess.Start(t, troupetest.Nodes(1), troupetest.Topic("orders", 2))}
-	records := strings.Repeat("record\n", 10)
-	s.checkCommands(
-		expect{line: "produce orders --partition 0", in: records},
-		expect{line: "produce orders --partition 1", in: records},
-		expect{line: "group reset billing --to 3 --topic orders:0 --yes"},
-	)
-	initShareOffsets(s, "crew", "orders")
-	member := s.client(kgo.ConsumerGroup("billing"), kgo.ConsumeTopics("orders"), kgo.DisableAutoCommit(),
-		kgo.SessionTimeout(30*time.Minute))
-	pollOne(t, member)
-
-	polltest.Eventually(t, "both groups are sampled in both partitions", func(ctx context.Context) error {
-		s.cluster.AdvanceTime(10 * time.Second)
-		sampled := hooks.Node(s.cluster.Broker(1)).Observe(ctx).Groups
-		if len(sampled) != 2 || len(sampled[0].Lags) != 2 || len(sampled[1].Lags) != 2 {
-			return fmt.Errorf("got %+v", sampled)
-		}
-		return nil
-	})
-
-	s.checkCommands(expect{line: "topic trim orders --to 10 --yes"})
-	s.awaitStoredLoss("billing", 17)
-	s.awaitStoredLoss("crew", 20)
-	member.Close()
-	s.cluster.Stop(1)
-	s.cluster.Restart(1)
-
-	s.checkCommands(
-		expect{line: "group describe billing", out: "orders 0 3 10 0 0 7 - orders 1 - 10 0 0 10"},
-		expect{line: "group reset crew --to start --yes"},
-		expect{line: "group describe crew", out: "orders 0 10 10 0 0 10 - orders 1 10 10 0 0 10"},
-	)
-	admin := kadm.NewClient(s.client())
-	if fetched, err := admin.FetchOffsets(t.Context(), "billing"); err != nil || len(fetched["orders"]) != 1 {
-		t.Errorf("got the offsets %v and error %v, want only the committed partition", fetched, err)
-	}
-
-	for _, group := range []string{"billing", "crew"} {
-		s.checkCommands(expect{line: "group offset-delete " + group + " --topic orders --yes"})
-		s.awaitStoredLoss(group, 0)
-	}
 }
 
 func pollOne(t *testing.T, member *kgo.Client) *kgo.Record {

@@ -16,11 +16,11 @@ func testGroups(s shell) {
 		expect{line: "consume bills -g billing -n 3", out: "a b c"},
 		expect{
 			line: "group list",
-			out:  "GROUP STATE TYPE PROTOCOL-TYPE COORDINATOR LAG LOST billing Empty classic consumer",
+			out:  "GROUP STATE TYPE PROTOCOL-TYPE COORDINATOR LAG DELETED WITHOUT-COMMIT billing Empty classic consumer",
 		},
 		expect{
 			line: "group describe billing",
-			out:  "LAG TOPIC PARTITION COMMITTED END LAG LAG-SECONDS LOST MEMBER bills 0 3 4 1",
+			out:  "LAG TOPIC PARTITION COMMITTED END LAG LAG-SECONDS DELETED MEMBER bills 0 3 4 1",
 		},
 		expect{line: "group describe billing --format json --no-time-lag", out: `"lag": 1, "lag_seconds": null`},
 		expect{line: "group describe nobody billing --section summary", out: "billing Empty", err: "nobody: ", code: 1},
@@ -203,7 +203,7 @@ func TestLagAfterRecordsAreDeleted(t *testing.T) {
 		expect{line: "group reset g --to start --topic t --yes"},
 		expect{line: "topic trim t --to 3 --yes"},
 		expect{line: "group describe g", out: "t 0 0 5 2"},
-		expect{line: "group list --format json", out: `"lag": 2, "lost": 3 }`},
+		expect{line: "group list --format json", out: `"lag": 2, "lost": 3,`},
 		expect{line: "kafka-consumer-groups --describe --group g", out: "g t 0 0 5 5"},
 	)
 }
@@ -225,8 +225,8 @@ func TestGroupListShowsLag(t *testing.T) {
 		expect{line: "group list --format json", out: "[]"},
 		expect{line: "group reset done --to 1 --topic t --yes"}, // Only the commit markers remain.
 		expect{line: "group reset late --to start --topic t --yes"},
-		expect{line: "group list", out: "COORDINATOR LAG LOST done Empty classic - 1 0 0 late Empty classic - 1 4"},
-		expect{line: "group list --no-lag", out: "done Empty classic - 1 - - late Empty classic - 1 -"},
+		expect{line: "group list", out: "DELETED WITHOUT-COMMIT done Empty classic - 1 0 0 0 late Empty classic - 1 4"},
+		expect{line: "group list --no-lag", out: "done Empty classic - 1 - - - late Empty classic - 1 -"},
 	)
 }
 

@@ -3,7 +3,6 @@
 package cli
 
 import (
-	"cmp"
 	"regexp"
 	"slices"
 	"strings"
@@ -28,14 +27,17 @@ var explanationRules = []struct {
 		}
 	}},
 	{`maximum time lag (?P<time_lag>[\dhms]+)`, explanationCheck.timeLag},
-	{`has lost (?P<lost>\d+) offsets? in total`, func(e explanationCheck, f figures) {
-		f.expect("lost", e.group.sum(e.l.lost))
+	{`(this omits (?P<omitted>\d+) offsets?|^(?P<listed>\d+) offsets? without a commit)`,
+		func(e explanationCheck, f figures) {
+			for name := range f.fields {
+				f.expect(name, e.group.withoutCommit(f.at))
+			}
+		}},
+	{`the log starts (?P<deleted>\d+) offsets? after`, func(e explanationCheck, f figures) {
+		f.expect("deleted", e.group.sum(func(p *groupPosition) bounds { return p.deleted(f.at) }))
 	}},
-	{`also skipped up to (?P<skipped>\d+) offsets?`, func(e explanationCheck, f figures) {
-		f.expect("skipped", e.group.sum(func(p *groupPosition) bounds { return exactly(p.skipped) }))
-	}},
-	{`since the last loss, at (?P<loss_time>\S+)`, func(e explanationCheck, f figures) {
-		f.expect("loss_time", period{begin: e.l.deleted, end: cmp.Or(e.l.lossesCounted, f.at.end)}.unixSeconds().within(1))
+	{`the last such fetch of audit was at (?P<fetch_time>\S+)`, func(e explanationCheck, f figures) {
+		f.expect("fetch_time", e.l.strayFetch.unixSeconds().within(1))
 	}},
 	{`(?P<name>\S+) has committed offset (?P<committed>\d+) and ` +
 		`(log start offset (?P<start>\d+)|end offset (?P<end>\d+))`,
@@ -59,23 +61,19 @@ var explanationRules = []struct {
 		consumed, produced := e.rates()
 		f.expect("catch_up", catchUpSeconds(e.group.lag(f.at), consumed.minus(produced)))
 	}},
-	{`the group has (?P<members>\d+) for (?P<partitions>\d+) partitions?`, func(e explanationCheck, f figures) {
-		f.expect("members", exactly(1))
-		f.expect("partitions", exactly(len(e.group.positions)))
-	}},
 	{`offset (?P<position>\d+) of (?P<name>[a-z-]+\d+)`, func(e explanationCheck, f figures) {
 		f.expect("position", e.group.named(f.text("name")).offset(f.at))
 	}},
-	{`(observed for|was observed in) (?P<observed>[\dhms]+)`, func(e explanationCheck, f figures) {
+	{`(observed for|was observed in|available for) (?P<observed>[\dhms]+)`, func(e explanationCheck, f figures) {
 		f.expect("observed", bounds{high: f.at.end.Sub(e.began).Seconds()})
 	}},
 
-	{`the rates of \S+ need more`, func(_ explanationCheck, f figures) { f.unknown("rates") }},
+	{`the rates need more`, func(_ explanationCheck, f figures) { f.unknown("rates") }},
 
 	// Exemptions.
-	{pattern: `(at least|less often than every) ` + diagnosis.Window.String() + `|--watch 1m`}, // constants
-	{pattern: `member \S+|[a-z]-\d\b|--topic=\S+`},                                             // names
-	{pattern: `^troupe (consume|group skip) .*`},                                               // TestExplainLagRemedies
+	{pattern: `at least ` + diagnosis.Window.String() + `|--watch \S+`}, // advice
+	{pattern: `member \S+|[a-z]-\d\b|--topic=\S+|and \d+ more`},         // names
+	{pattern: `^troupe (consume|group skip) .*`},                        // TestExplainLagRemedies
 }
 
 // explanationCheck compares one output of `explain lag` with the ledger.
@@ -90,8 +88,8 @@ func (l *ledger) checkExplainLag(g *groupLog, watch time.Duration) {
 	for _, p := range l.observe(ledgerAdmin, "explain lag "+g.name+" --watch "+watch.String()) {
 		l.check(p, func(f figures) {
 			e := explanationCheck{l: l, group: g, began: p.at.begin, at: p.at}
-			if watched := p.at.end.Sub(p.at.begin); watch > 0 && watched > diagnosis.Window {
-				e.at.begin = e.began.Add(diagnosis.Window) // A diagnosis of these groups needs that time.
+			if p.at.end.Sub(p.at.begin) >= watch {
+				e.at.begin = e.began.Add(watch)
 			}
 
 			summary := f.text("summary")
@@ -143,9 +141,9 @@ func (e explanationCheck) checkText(parent figures, text string) {
 // checkFindings verifies that the findings omit no figure, which would be like showing 0.
 func (e explanationCheck) checkFindings(f figures, text string) {
 	for phrase, isExpected := range map[string]func(*groupPosition) bool{
-		"has lost":           func(p *groupPosition) bool { return e.l.lost(p).low > 0 },
-		"also skipped":       func(p *groupPosition) bool { return p.skipped > 0 },
-		"beyond the log end": (*groupPosition).isBeyondEnd,
+		"the log starts":                func(p *groupPosition) bool { return p.deleted(f.at).low > 0 },
+		"without a commit, starting at": (*groupPosition).isLagUnknown,
+		"beyond the log end":            (*groupPosition).isBeyondEnd,
 	} {
 		switch {
 		case !e.has(isExpected) || strings.Contains(text, phrase):
@@ -179,7 +177,12 @@ func (e explanationCheck) summary(f figures) {
 
 	f.expect("lag", lag)
 	f.expect("lagging", lagging)
-	f.expect("partitions", exactly(len(e.group.positions)))
+	f.expect("partitions", e.group.sum(func(p *groupPosition) bounds {
+		if p.isLagUnknown() || !e.group.consumes(p.log.topic) {
+			return bounds{}
+		}
+		return exactly(1)
+	}))
 }
 
 func (e explanationCheck) timeLag(f figures) {
@@ -192,7 +195,7 @@ func (e explanationCheck) timeLag(f figures) {
 
 func (e explanationCheck) offsets(f figures) {
 	p := e.group.named(f.text("name"))
-	f.expect("committed", p.committedOffset(f.at))
+	f.expect("committed", p.committed.total(f.at))
 	if f.fields["start"] != nil {
 		f.expect("start", exactly(p.log.start))
 	} else {

@@ -33,6 +33,7 @@ func (l *ledger) checkGroup(f figures, g *groupLog) {
 	}
 	f.expect("member_count", exactly(members))
 	f.expect("total_lag", g.lag(f.at))
+	f.expect("offsets_without_commit", g.withoutCommit(f.at))
 	f.exempt("any election changes it", "coordinator")
 	f.exempt("the coordinator chooses its epochs", "epoch", "assignment_epoch")
 	f.each("members", func(member figures) {
@@ -47,7 +48,7 @@ func (l *ledger) checkGroup(f figures, g *groupLog) {
 		if p := g.named(name); p != nil {
 			l.checkPosition(row, p)
 		} else {
-			row.errorf("partition", "the group neither committed nor is assigned %s", name)
+			row.errorf("partition", "the group does not use the topic of %s", name)
 		}
 	})
 	if rows != len(g.positions) {
@@ -56,25 +57,27 @@ func (l *ledger) checkGroup(f figures, g *groupLog) {
 }
 
 func (l *ledger) checkPosition(f figures, p *groupPosition) {
-	// The broker can initialize the start offset of a share group at any time.
-	if len(p.committed) == 0 && (!p.share || f.fields["committed"] == nil) {
-		f.expectNone("committed")
-	} else {
-		f.expect("committed", p.committedOffset(f.at))
-	}
-
 	f.expect("start", exactly(p.log.start))
 	f.expect("end", p.log.offsets.total(f.at))
-	f.expect("lag", p.lag(f.at))
-	f.expect("lag_seconds", p.timeLag(f.at, l.arrivalDelay()).within(0.05))
-	f.expect("lost", l.lost(p))
 	f.expectNone("committed_leader_epoch") // The ledger's commits have none.
-}
 
-// lost returns the bounds of a loss, which the coordinator counts after a delay.
-func (l *ledger) lost(p *groupPosition) bounds {
-	if l.lossesCounted.IsZero() {
-		return bounds{high: p.lost.high}
+	if p.hasCommit() {
+		f.expect("committed", p.committed.total(f.at))
+	} else {
+		f.expectNone("committed")
 	}
-	return p.lost
+
+	if p.isLagUnknown() {
+		f.expectNone("lag")
+		f.expectNone("lag_seconds")
+	} else {
+		f.expect("lag", p.lag(f.at))
+		f.expect("lag_seconds", p.timeLag(f.at, l.arrivalDelay()).within(0.05))
+	}
+
+	if !p.hasCommit() && p.log.start > 0 {
+		f.expectNone("lost")
+	} else {
+		f.expect("lost", p.deleted(f.at))
+	}
 }

@@ -51,6 +51,7 @@ func (l *ledger) checkTopGroups(report figures, a averaging) {
 		consumed, produced := l.topRates(g, f.at, a)
 		lag, shrinking := g.lag(f.at), consumed.minus(produced)
 		f.expect("lag", lag)
+		f.expect("offsets_without_commit", g.withoutCommit(f.at))
 		if g.isStalled(f.at) && f.fields["consumed_per_second"] == nil {
 			f.expectNone("consumed_per_second")
 			f.expectNone("catch_up_time")

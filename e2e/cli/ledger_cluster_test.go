@@ -20,7 +20,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 
-	"github.com/troupe-mq/troupe/actors/client/adminclient"
 	"github.com/troupe-mq/troupe/actors/monitoring/traffic"
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 	"github.com/troupe-mq/troupe/protocol/lag"
@@ -56,7 +55,7 @@ type ledger struct {
 	restarts int
 	stopped  int32 // 0 while all nodes run
 
-	deleted, lossesCounted time.Time // before records are deleted, and after their losses are stored
+	strayFetch period // the only fetch of deleted offsets
 
 	// delay is the longest time that a command has needed without an outage. It stands for the
 	// lateness of the nodes' timers, so that a busy machine widens the bounds.
@@ -232,51 +231,4 @@ func (l *ledger) await(description string, check func(context.Context) error) {
 	if err := polltest.Poll(timeout, check); err != nil {
 		l.t.Errorf("%s: %v", description, err)
 	}
-}
-
-// awaitSample waits until the coordinators have measured every group after the present time.
-func (l *ledger) awaitSample() {
-	now := time.Now().Add(l.delay) // A sample is dated at its end.
-	pending := maps.Clone(l.groups)
-	l.await("the groups are sampled", func(ctx context.Context) error {
-		l.pause(time.Second) // A scrape is expensive.
-		for _, n := range l.cluster.Running() {
-			scraped := time.Now()
-			metrics, _ := n.Metrics(ctx) // After an error, no group has the metric.
-			maps.DeleteFunc(pending, func(name string, _ *groupLog) bool {
-				const metric = "troupe_group_lag_sample_age_seconds"
-				return metrics.Has(metric, "group", name) && metrics.Value(metric, "group", name) < scraped.Sub(now).Seconds()
-			})
-		}
-		if len(pending) > 0 {
-			return fmt.Errorf("no sample of %v", slices.Sorted(maps.Keys(pending)))
-		}
-		return nil
-	})
-}
-
-// awaitStoredLosses waits until the coordinators have stored a loss wherever the ledger has one.
-func (l *ledger) awaitStoredLosses() {
-	admin := adminclient.New(l.committer)
-	l.await("the losses are stored", func(ctx context.Context) error {
-		l.pause(time.Second) // The coordinators count only every ten seconds.
-		for _, g := range l.groups {
-			want := g.sum(func(p *groupPosition) bounds { return exactly(min(p.lost.low, 1)) })
-			if want.low == 0 {
-				continue
-			}
-
-			described, _ := admin.DescribeAnyGroup(ctx, g.name)
-			err := admin.LoadCommittedAndLosses(ctx, described)
-			got := 0.0
-			for _, p := range described.Losses {
-				got += min(float64(p.Loss.Offsets), 1)
-			}
-			if got < want.low {
-				return fmt.Errorf("%s: got %+v and error %v, want losses in %s partitions", g.name, described.Losses, err, want)
-			}
-		}
-		return nil
-	})
-	l.lossesCounted = time.Now()
 }

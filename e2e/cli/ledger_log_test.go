@@ -193,18 +193,12 @@ func (l *ledger) overwriteKeys(c *meteredClient, p *partitionLog) {
 	}
 }
 
-// deleteRecords moves the log start to offset, and enters the losses of all groups.
+// deleteRecords moves the log start to offset.
 func (l *ledger) deleteRecords(p *partitionLog, offset int64) {
 	polltest.Eventually(l.t, "delete records of "+p.String(), func(ctx context.Context) error {
 		deleted, err := l.cluster.Admin().DeleteRecords(ctx, kadm.Offsets{p.topic.name: {p.index: {At: offset}}})
 		return errors.Join(err, deleted.Error())
 	})
 	l.cluster.WaitCaughtUp(p.topic.name)
-
-	for _, g := range l.groups {
-		if position := g.positions[p]; position != nil {
-			position.loseUpTo(offset)
-		}
-	}
 	p.start = offset
 }

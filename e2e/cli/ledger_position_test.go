@@ -10,28 +10,26 @@ import (
 // groupLog is the ledger's account of a group.
 type groupLog struct {
 	name, kind string
-	positions  map[*partitionLog]*groupPosition // the committed and the assigned partitions
+	positions  map[*partitionLog]*groupPosition // all partitions of the committed and assigned topics
 
 	// member returns the ID and the epoch of the only member. It is nil if the group has none.
 	member func() (id string, epoch int32)
 }
 
-// groupPosition derives the lag and the loss of a group in one partition. It follows the definitions
-// in docs/reference/diagnostics.md, and shares no code with the product.
+// groupPosition derives the figures of a group in one partition. It follows the definitions in
+// docs/reference/diagnostics.md, and shares no code with the product.
 type groupPosition struct {
-	log   *partitionLog
-	share bool
+	log *partitionLog
 
 	committed tally   // empty without a commit; a share group's start offset
 	completed []int64 // offsets after the start offset that a share group has acknowledged
-
-	lost    bounds
-	skipped int64 // retained offsets before the first commit after a loss
 }
 
 func (g *groupLog) position(p *partitionLog) *groupPosition {
-	if g.positions[p] == nil {
-		g.positions[p] = &groupPosition{log: p, share: g.kind == "share"}
+	for _, log := range p.topic.partitions {
+		if g.positions[log] == nil {
+			g.positions[log] = &groupPosition{log: log}
+		}
 	}
 	return g.positions[p]
 }
@@ -45,20 +43,7 @@ func (p *groupPosition) latestCommit() (offset int64) {
 }
 
 func (p *groupPosition) commit(at period, offset int64) {
-	previous := p.latestCommit()
-	if p.lost.high > 0 && previous < p.log.start {
-		p.skipped = offset - p.log.start
-	}
-	p.committed = append(p.committed, increment{period: at, amount: float64(offset - previous)})
-}
-
-// committedOffset allows for a share group's start offset, which moves past deleted records.
-func (p *groupPosition) committedOffset(at period) bounds {
-	committed := p.committed.total(at)
-	if p.share {
-		committed.high = float64(p.skipCompleted(int64(p.offset(at).high)))
-	}
-	return committed
+	p.committed = append(p.committed, increment{period: at, amount: float64(offset - p.latestCommit())})
 }
 
 // skipCompleted returns the first offset from offset on that a share group has not acknowledged.
@@ -87,7 +72,12 @@ func (p *groupPosition) uncompleted(from, to int64) int64 {
 	return n
 }
 
+// lag returns the partition's share of the total lag.
 func (p *groupPosition) lag(at period) bounds {
+	if !p.hasCommit() {
+		return bounds{}
+	}
+
 	const maxTailOffsets = 100 // up to which offsets without a pending record are no lag
 	between := func(from, to float64) float64 {
 		_, _, isPending := p.log.firstPending(int64(from), int64(to))
@@ -104,6 +94,10 @@ func (p *groupPosition) lag(at period) bounds {
 // timeLag returns the seconds since the first pending record was written. delay is the time that
 // the nodes may take to note a write.
 func (p *groupPosition) timeLag(at period, delay time.Duration) (b bounds) {
+	if !p.hasCommit() {
+		return b
+	}
+
 	offset, end := p.offset(at), p.log.offsets.total(at)
 	if _, written, found := p.log.firstPending(int64(offset.high), int64(end.low)); found {
 		b.low = max((at.begin.Sub(written.end) - delay).Seconds(), 0)
@@ -120,17 +114,32 @@ func (p *groupPosition) timeLag(at period, delay time.Duration) (b bounds) {
 	return b
 }
 
-// loseUpTo enters the deletion of the offsets before start. Markers and aborted records before the
-// first pending record may count.
-func (p *groupPosition) loseUpTo(start int64) {
-	from := max(p.latestCommit(), p.log.start)
-	isOnlyCommitted := !p.share && len(p.committed) > 0 && start == p.latestCommit()+1
-	if from >= start || isOnlyCommitted {
-		return
-	}
+func (p *groupPosition) hasCommit() bool { return len(p.committed) > 0 }
 
-	first, _, _ := p.log.firstPending(from, start)
-	p.lost = p.lost.plus(bounds{low: float64(p.uncompleted(first, start)), high: float64(p.uncompleted(from, start))})
+// isLagUnknown reports whether the partition holds records but has no commit.
+func (p *groupPosition) isLagUnknown() bool { return !p.hasCommit() && p.log.start < p.log.end() }
+
+// deleted returns the offsets from the commit to the log start.
+func (p *groupPosition) deleted(at period) bounds {
+	if !p.hasCommit() {
+		return bounds{}
+	}
+	return exactly(p.log.start).minus(p.committed.total(at)).atLeast(bounds{})
+}
+
+// withoutCommit returns the offsets that the group's lag omits.
+func (g *groupLog) withoutCommit(at period) bounds {
+	return g.sum(func(p *groupPosition) bounds {
+		if p.hasCommit() || !g.consumes(p.log.topic) {
+			return bounds{}
+		}
+		return p.log.offsets.total(at).minus(exactly(p.log.start))
+	})
+}
+
+// consumes reports whether the group has a commit in a topic.
+func (g *groupLog) consumes(topic *topicLog) bool {
+	return slices.ContainsFunc(topic.partitions, func(p *partitionLog) bool { return g.positions[p].hasCommit() })
 }
 
 // sum adds a figure over the group's partitions.

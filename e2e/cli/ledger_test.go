@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/troupe-mq/troupe/actors/monitoring/diagnosis"
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
@@ -36,14 +37,12 @@ func TestFiguresMatchLedger(t *testing.T) {
 	s.checkAll("after the first commits")
 	s.checkTop(ledgerAdmin, time.Second, 1)
 
-	s.awaitSample()
 	s.deleteUnreadRecords()
 	s.checkAll("after the deletion")
 	s.checkTop(ledgerMonitor, time.Second, 1)
 	s.checkTop(ledgerAdmin, 2*time.Second, 4)
-	s.awaitStoredLosses()
 	s.resumeAtEnd()
-	s.checkAll("after the losses")
+	s.checkAll("after a consumer has resumed")
 
 	s.stop(s.crashing, (*cluster.Node).Kill)
 	s.writeBatch(s.writer, s.partition("late"), oldTimestamp)
@@ -173,7 +172,11 @@ func (s *ledgerScenario) startGroups() {
 	// These members stall after a commit in only one of their partitions.
 	s.consume(s.reader, s.joinGroup("classic", "classic", orders), orders.partitions[0], early(orders.partitions[0]))
 	s.consume(s.reader, s.joinStreamsGroup("streams", orders), orders.partitions[1], early(orders.partitions[1]))
-	s.consumeShared(s.reader, s.joinShareGroup("share", s.topics["jobs"]), s.partition("jobs"))
+
+	share := s.joinShareGroup("share", s.topics["jobs"])
+	for _, p := range s.topics["jobs"].partitions {
+		s.consumeShared(s.reader, share, p)
+	}
 
 	consumer := s.joinGroup("consumer", "consumer", orders)
 	for _, p := range orders.partitions[:2] {
@@ -222,17 +225,16 @@ func (s *ledgerScenario) browse() {
 }
 
 func (s *ledgerScenario) deleteUnreadRecords() {
-	s.deleted = time.Now()
-
 	// Another client fails to fetch records that this group has read.
 	audit := s.partition("audit")
 	s.consume(s.reader, s.groups["finished"], audit, audit.end())
 	s.deleteRecords(audit, audit.end())
-	stray := s.newClient("stray")
+	stray, begin := s.newClient("stray"), time.Now()
 	polltest.Until(s.t, "a fetch of deleted records fails", func() bool {
-		_, err := stray.fetch(s.t.Context(), audit, 10)
+		_, err := stray.fetch(s.t.Context(), audit, 0)
 		return errors.Is(err, kerr.OffsetOutOfRange)
 	})
+	s.strayFetch = periodSince(begin)
 
 	for _, name := range []string{"orders", "jobs"} {
 		for _, p := range s.topics[name].partitions {
@@ -267,7 +269,7 @@ func (s *ledgerScenario) checkQuiet() {
 		var watchers sync.WaitGroup
 		watchers.Go(func() { s.checkTop(ledgerAdmin, 2*time.Second, 17) }) // A rate can need 30 seconds.
 		for _, name := range []string{"steady", "classic"} {
-			watchers.Go(func() { s.checkExplainLag(s.groups[name], polltest.HangTimeout) })
+			watchers.Go(func() { s.checkExplainLag(s.groups[name], 2*diagnosis.Window) })
 		}
 		watchers.Wait()
 

@@ -16,7 +16,7 @@ func TestCommandsWhileOnePartitionIsOffline(t *testing.T) {
 		expect{line: "produce t -p 0 hello", err: "1 record written"},
 	)
 	s.awaitOutput(expect{line: "group reset g --to start --topic t --yes", out: "t 1 "})
-	s.awaitOutput(expect{line: "group list --format json", out: `"lag": 1, "lost": 0 }`})
+	s.awaitOutput(expect{line: "group list --format json", out: `"lag": 1, "lost": 0,`})
 	s.cluster.Kill(3)
 	s.awaitOutput(expect{line: "topic list --unhealthy", out: "t 2 1 1 0"}) // leaderless, not under-replicated
 	s.checkCommands(

@@ -62,8 +62,9 @@ async function concurrentPolicyChange(tab, cluster) {
   await awaitRecords(cluster, 'keyed', 0)
 }
 
-// lostRecords checks that stalled groups lose as many records as their lag counted.
-async function lostRecords(tab, cluster) {
+// deletedOffsets checks that the lag of stalled groups turns into deleted offsets, and that both omit
+// the partitions without a commit.
+async function deletedOffsets(tab, cluster) {
   cluster.troupe('', 'topic', 'create', 'expiring', '--partitions', '3')
   for (const partition of '012') cluster.troupe('v\n'.repeat(1000), 'produce', 'expiring', '--partition', partition)
   cluster.troupe('', 'config', 'alter', 'group', 'workers', '--set', 'share.auto.offset.reset=earliest')
@@ -78,19 +79,15 @@ async function lostRecords(tab, cluster) {
     consumer.pause([{ topic: 'expiring' }])
     await consumer.commitOffsets([{ topic: 'expiring', partition: 0, offset: '100' }])
 
-    const expectBothGroups = async text => {
-      for (const group of ['stalled', 'workers']) {
-        await tab.go('/console/group?name=' + group)
-        await tab.expectText(text)
-      }
-    }
-    await expectBothGroups('offset lag 2900 ')
+    await tab.go('/console/group?name=stalled')
+    await tab.expectText('offset lag 900 ')
+    await tab.expectText('+ 2000 without a commit')
 
-    // A partition without a commit counts from the coordinator's first sample of it.
-    const sampled = /^troupe_group_uncommitted_partitions\{.*"stalled".* 2$/m
-    await until('the coordinator has sampled the group', async () => (await cluster.readNodes('/metrics')).some(text => sampled.test(text)))
     cluster.troupe('', 'topic', 'alter', 'expiring', '--set', 'retention.ms=1', '--yes')
-    await expectBothGroups('lost offsets 2900 ')
+    await tab.expectText('deleted before commit 900 ')
+    await tab.expectText('the first records of expiring-1, expiring-2 have been deleted')
+    await tab.go('/console/group?name=workers')
+    await tab.expectText('were deleted before the group committed them')
   } finally {
     await consumer.disconnect()
   }
@@ -152,7 +149,7 @@ export async function figures(open) {
   const cluster = await start(3, '--set', 'log.retention.check.interval.ms=200')
   try {
     const tab = await open({ baseURL: cluster.root, httpCredentials: cluster.admin })
-    for (const check of [retentionBySize, retentionOfMixedBatch, concurrentPolicyChange, lostRecords, useSurvivesRestart]) {
+    for (const check of [retentionBySize, retentionOfMixedBatch, concurrentPolicyChange, deletedOffsets, useSurvivesRestart]) {
       await check(tab, cluster)
     }
   } finally {

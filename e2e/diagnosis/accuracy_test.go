@@ -60,6 +60,14 @@ func (w workload) group(name string) []query {
 	return []query{w.explain("lag " + name), console(w.c.Node(1), "group?name="+name)}
 }
 
+// hungGroup observes a group for longer than a healthy consumer's commit interval.
+func (w workload) hungGroup(name string) []query {
+	const watch = diagnosis.MaxHistory
+	return []query{
+		w.explain("lag " + name + " --watch " + watch.String()), watchConsole(w.c.Node(1), "group?name="+name, watch),
+	}
+}
+
 func (w workload) overview() []query { return []query{status(w.c.Node(1)), console(w.c.Node(1), "")} }
 
 func (w workload) setMinISR(topic, value string) {
@@ -102,7 +110,7 @@ func (w workload) measureClientFaults(s *score) {
 	w.produce("trimmed", 100)
 	for group, topic := range map[string]string{
 		"hung": "backlog", "stopped": "backlog", "unassigned": "backlog", "rebalancing": "backlog",
-		"trimmed": "trimmed", "blocked": "blocked",
+		"trimmed": "trimmed", "blocked": "blocked", "half-hung": "backlog",
 	} {
 		w.commitStart(group, topic)
 	}
@@ -124,8 +132,8 @@ func (w workload) measureClientFaults(s *score) {
 	s.measure(w.t,
 		expect("slow consumer", "slow-consumers", w.group("slow")...),
 		expect("consumer catching up", "catching-up", w.group("recovering")...),
-		expect("hung consumer", "not-committing", w.group("hung")...),
-		expect("one hung and one healthy member", "not-committing", w.group("half-hung")...),
+		expect("hung consumer", "not-committing", w.hungGroup("hung")...),
+		expect("one hung and one healthy member", "not-committing", w.hungGroup("half-hung")...),
 		expect("no consumers", "no-consumers", w.group("stopped")...),
 		expect("unassigned partition", "unassigned-partitions", w.group("unassigned")...),
 		expect("blocked rebalance", "rebalancing", w.group("rebalancing")...),

@@ -142,7 +142,11 @@ var findingElement = regexp.MustCompile(`class="(\w+)" data-finding="([\w-]+)"`)
 var loadFailure = regexp.MustCompile(`cannot diagnose the group.*`)
 
 // console loads a page and refreshes it as a browser would, for up to 20 s while it is inconclusive.
-func console(n *cluster.Node, path string) query {
+func console(n *cluster.Node, path string) query { return watchConsole(n, path, 20*time.Second) }
+
+// watchConsole is like console, but refreshes the page for up to the given time.
+func watchConsole(n *cluster.Node, path string, watch time.Duration) query {
+	const refreshInterval = 5 * time.Second
 	return func(ctx context.Context) ([]diagnosis.Finding, error) {
 		for refreshes := 0; ; refreshes++ {
 			page, err := n.Get(ctx, "/console/"+path)
@@ -156,10 +160,10 @@ func console(n *cluster.Node, path string) query {
 			if len(findings) == 0 && strings.HasPrefix(path, "group") { // the page omits inconclusive findings
 				findings = []diagnosis.Finding{{Code: diagnosis.Inconclusive}}
 			}
-			if refreshes == 4 || !diagnosis.Has(findings, diagnosis.Inconclusive) {
+			if refreshes == int(watch/refreshInterval) || !diagnosis.Has(findings, diagnosis.Inconclusive) {
 				return findings, err
 			}
-			time.Sleep(5 * time.Second) //nolint:forbidigo // part of the measurement
+			time.Sleep(refreshInterval) //nolint:forbidigo // part of the measurement
 		}
 	}
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
+	"github.com/troupe-mq/troupe/protocol/lag"
 	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
@@ -48,8 +49,8 @@ func TestLagAgreesEverywhere(t *testing.T) {
 		{"caught-up", "rr", 0, commitsAt(2), 0, "0"},
 		{"beyond-end", "rr", 0, commitsAt(5), 0, "-3"},
 		{"below-start", "rrrr", 3, commitsAt(1), 1, "3"},
-		{"uncommitted-classic", "rrrr", 1, neverCommits(), 3, "-"},
-		{"uncommitted-consumer", "rrrr", 0, neverCommits(kgo.ServerSideBalancer()), 4, "-"},
+		{"uncommitted-classic", "rrrr", 1, neverCommits(), lag.Unknown, "-"},
+		{"uncommitted-consumer", "rrrr", 0, neverCommits(kgo.ServerSideBalancer()), lag.Unknown, "-"},
 		{"trailing-marker", "ttC", 0, commitsAt(2), 0, "1"},
 		{"after-marker", "tCtC", 0, commitsAt(1), 3, "3"},
 		{"trailing-abort", "tCttA", 0, commitsAt(1), 0, "4"},
@@ -216,20 +217,35 @@ func (f lagFixture) checkDescribe(ctx context.Context) error {
 	out, err := f.run(ctx, "group describe --format json "+f.name)
 	var got []struct {
 		Lag []struct {
-			Lag     float64
+			Lag     *float64
 			Seconds *float64 `json:"lag_seconds"`
 		}
 	}
 	err = errors.Join(err, json.Unmarshal(out, &got))
-	if err != nil || len(got) != 1 || len(got[0].Lag) != 1 || got[0].Lag[0].Seconds == nil {
-		return fmt.Errorf("got %s (%v), want one partition with a time lag", out, err)
+	if err != nil || len(got) != 1 || len(got[0].Lag) != 1 {
+		return fmt.Errorf("got %s (%v), want one partition", out, err)
 	}
-	return f.compare(got[0].Lag[0].Lag, *got[0].Lag[0].Seconds)
+
+	switch row := got[0].Lag[0]; {
+	case row.Lag != nil && row.Seconds != nil:
+		return f.compare(*row.Lag, *row.Seconds)
+	case row.Lag == nil && row.Seconds == nil && f.offsets == lag.Unknown:
+		return nil
+	}
+	return fmt.Errorf("got %s, want a lag of %d with its time lag", out, f.offsets)
+}
+
+// cell returns the expected offset lag as a table shows it.
+func (f lagFixture) cell(unknown string) string {
+	if f.offsets == lag.Unknown {
+		return unknown
+	}
+	return fmt.Sprint(f.offsets)
 }
 
 func (f lagFixture) checkTop(ctx context.Context) error {
 	out, err := f.run(ctx, "top --iterations 1 --interval 200ms --rows 100")
-	return errors.Join(err, matchText(out, `GROUP LAG .* %s %d `, f.name, f.offsets))
+	return errors.Join(err, matchText(out, `GROUP LAG .* %s %s `, f.name, f.cell("-")))
 }
 
 func (f lagFixture) checkKafkaTool(ctx context.Context) error {
@@ -245,6 +261,9 @@ func (f lagFixture) checkExplain(ctx context.Context) error {
 	if f.name == "beyond-end" {
 		return errors.Join(err, matchText(out, `has a committed offset beyond the log end`))
 	}
+	if f.offsets == lag.Unknown {
+		return errors.Join(err, matchText(out, `its lag is unknown .* starting at offset %d of`, f.start))
+	}
 	if f.offsets == 0 {
 		return errors.Join(err, matchText(out, `has no lag in its 1 partition`))
 	}
@@ -256,16 +275,19 @@ func (f lagFixture) checkConsole(ctx context.Context) (all error) {
 	if f.name == "beyond-end" {
 		timeLag = "beyond the log end"
 	}
+	if f.offsets == lag.Unknown {
+		timeLag = "–"
+	}
 	if f.offsets > 0 {
 		timeLag = `[\d.]+ (ms|s|min \d+ s)`
 	}
 	for page, pattern := range map[string]string{
-		"groups?find=": `%[1]s \w+ \w+ \d %[2]d `,
-		"topics/":      `offset lag in this topic %[1]s \w+ \d %[2]d `,
-		"group?name=":  `offset lag %[2]d time lag %[3]s .* %[1]s-0 \S+ \d+ %[2]d %[3]s `,
+		"groups?find=": `%[1]s \w+ \w+ \d %[2]s `,
+		"topics/":      `offset lag in this topic %[1]s \w+ \d %[2]s `,
+		"group?name=":  `offset lag %[2]s time lag %[3]s .* %[1]s-0 \S+ \d+ %[2]s %[3]s `,
 	} {
 		body, err := f.c.Node(1).Get(ctx, "/console/"+page+f.name)
-		all = errors.Join(all, err, matchText(body, pattern, f.name, f.offsets, timeLag))
+		all = errors.Join(all, err, matchText(body, pattern, f.name, f.cell("–"), timeLag))
 	}
 	return all
 }
@@ -279,6 +301,9 @@ func (f lagFixture) checkMetrics(ctx context.Context) error {
 		}
 		if m.Has(offsets, "group", f.name) && m.Has(seconds, "group", f.name) {
 			return f.compare(m.Value(offsets, "group", f.name), m.Value(seconds, "group", f.name))
+		}
+		if f.offsets == lag.Unknown && m.Value("troupe_group_uncommitted_partitions", "group", f.name) == 1 {
+			return nil
 		}
 	}
 	return errors.New("no node exports the group's lag")

@@ -133,7 +133,7 @@ func (c *Cluster) AwaitGroup(group, state string, members int) {
 }
 
 // AwaitLag waits until a group's total offset lag, as reported by `troupe group describe`, is at most
-// maxLag.
+// maxLag. It adds all offsets of the assigned partitions without a commit.
 func (c *Cluster) AwaitLag(group string, maxLag int64) {
 	c.t.Helper()
 
@@ -155,12 +155,19 @@ func (c *Cluster) AwaitLag(group string, maxLag int64) {
 				return err
 			}
 
-			lags := g.Lags(bounds.Lookup)
+			lags := g.Lags(bounds)
 			err = admin.ResolveLag(ctx, adminclient.LagOptions{}, lags)
-			lag, known := adminclient.TotalLag(lags)
-			allKnown := known > 0 && known >= len(lags)
-			if lag > maxLag || !allKnown {
-				return errors.Join(fmt.Errorf("lag is %d in %d of %d partitions", lag, known, len(lags)), err)
+			total := adminclient.TotalLag(lags)
+			lag := total.Lag
+			for _, p := range lags {
+				if !p.Unlisted {
+					lag += p.Lag.OffsetsWithoutCommit()
+				}
+			}
+
+			if lag > maxLag || len(lags) == 0 || total.Unavailable > 0 || bounds.Ends.Error() != nil {
+				return errors.Join(fmt.Errorf("lag is %d in %d partitions, of which %d are unavailable",
+					lag, len(lags), total.Unavailable), err)
 			}
 			return nil
 		})

@@ -27,11 +27,10 @@ const minWaitAtRisk = time.Minute
 
 // RetentionUsed returns how close the first pending record is to its deletion, as a fraction of the
 // topic setting that is named by limit. It is 0 if unknown, without a committed offset, and once
-// the group has lost the records at that offset.
+// retention has overtaken the group.
 func (p Partition) RetentionUsed(now time.Time) (used float64, limit string) {
 	b := p.Backlog
-	isLosing := p.Loss.Offsets > 0 && p.Loss.Committed == p.Committed
-	if b == nil || p.Next.Outcome != Found || p.Committed < 0 || isLosing {
+	if b == nil || p.Next.Outcome != Found || p.Committed < 0 || p.Deleted() > MaxMarkers {
 		return 0, ""
 	}
 

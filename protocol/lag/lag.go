@@ -1,25 +1,36 @@
 // Package lag defines consumer lag for the CLI, the console and the metrics. It performs no I/O:
 // brokers supply offsets and batches from their replicas, and clients through the Kafka protocol.
 //
-// A group's position is its committed offset, or the log start offset if that is greater or no
-// offset is committed. A pending record is a record at or after the position that is neither a
-// transaction marker nor aborted. Records of open transactions are pending.
+// A group's position is its committed offset, or the log start offset if that is greater. A pending
+// record is a record at or after the position that is neither a transaction marker nor aborted.
+// Records of open transactions are pending.
 //
 // Offset lag is the number of offsets from the position to the high watermark, except those that a
-// share group has completed. It is zero if that range is at most MaxTailOffsets long and contains no
-// pending record. Time lag is the time since the first pending record was committed to the log, or
-// zero if none exists. Offsets that are deleted before the group commits them are lost, not lag.
+// share group has completed. It is zero if that range is at most MaxTailOffsets long and contains
+// no pending record. Time lag is the time since the first pending record was committed to the log,
+// or zero if none exists. Without a commit, both are unknown unless the partition is empty.
+//
+// Offsets between the commit and the log start are deleted offsets, not lag. A commit does not
+// reveal what a consumer has processed, so they need not be lost.
 package lag
 
 import "time"
 
-// Unknown is an offset lag or time lag that could not be measured.
+// Unknown is a figure that could not be measured.
 const Unknown = -1
 
 // MaxTailOffsets is the length of the longest range whose offset lag depends on its contents. Many
 // clients never commit past trailing markers and aborted records. The limit allows callers to
 // measure the offset lag of a backlog without reading it.
 const MaxTailOffsets = 100
+
+// MaxMarkers is the largest gap between offsets that may consist of transaction markers if its
+// contents are unknown. Many clients never commit past trailing markers.
+const MaxMarkers = 16
+
+// AlertDuration is the time for which deleted offsets are reported after they were last seen. The
+// shipped alert rules use the same value.
+const AlertDuration = time.Hour
 
 // Partition is the input for a group's lag in one partition.
 type Partition struct {
@@ -28,7 +39,6 @@ type Partition struct {
 	Start     int64 // log start offset; negative if unknown
 	End       int64 // high watermark; negative if unknown
 	Next      Next  // result of a Search from Position to End; zero if no search has finished
-	Loss      Loss  // as stored by the coordinator
 	// Backlog is nil if the leader does not report it, like a Kafka broker.
 	Backlog *Backlog
 }
@@ -43,12 +53,30 @@ func (p Partition) IsBeyondEnd() bool { return p.End >= 0 && p.Committed > p.End
 // OffsetLag returns the offset lag, or Unknown. It is an upper bound while NeedsSearch(false) is true.
 func (p Partition) OffsetLag() int64 {
 	switch {
-	case p.Start < 0 || p.End < 0:
+	case p.Start < 0 || p.End < 0, p.OffsetsWithoutCommit() > 0:
 		return Unknown
 	case p.Committed >= p.End, p.Next.Outcome == NoRecord && p.isNearEnd():
 		return 0
 	}
 	return max(p.End-max(p.Committed+p.Completed, p.Start), 0)
+}
+
+// OffsetsWithoutCommit returns the number of offsets in the log if the group has no commit in it.
+// It returns 0 if the group has one, or if the bounds are unknown.
+func (p Partition) OffsetsWithoutCommit() int64 {
+	if p.Committed >= 0 || p.Start < 0 {
+		return 0
+	}
+	return max(p.End-p.Start, 0)
+}
+
+// Deleted returns the number of offsets from the commit to the log start, or Unknown. Without a
+// commit, it is known only while the log has lost no offset.
+func (p Partition) Deleted() int64 {
+	if p.Start < 0 || (p.Committed < 0 && p.Start > 0) {
+		return Unknown
+	}
+	return max(p.Start-max(p.Committed, 0), 0)
 }
 
 // TimeLag returns the time lag at now. It returns Unknown if the first pending record was not read.
@@ -57,7 +85,7 @@ func (p Partition) TimeLag(now time.Time) time.Duration {
 	switch {
 	case p.OffsetLag() == 0 || p.Next.Outcome == NoRecord:
 		return 0
-	case p.Next.Outcome == NotSearched:
+	case p.Next.Outcome == NotSearched || p.Committed < 0:
 		return Unknown
 	case p.Backlog != nil:
 		return time.Duration(p.Backlog.WaitedMS) * time.Millisecond

@@ -21,7 +21,8 @@ func TestPartitionLag(t *testing.T) {
 		"beyond the end":     {Partition{Committed: math.MaxInt64, Completed: 1, End: 10}, 0, 0},
 		"below the start":    {Partition{Committed: 4, Start: 7, End: 10}, 3, Unknown},
 		"all deleted":        {Partition{Committed: 4, Start: 10, End: 10}, 0, 0},
-		"no commit":          {Partition{Committed: -1, Start: 2, End: 10}, 8, Unknown},
+		"no commit":          {Partition{Committed: -1, Start: 2, End: 10}, Unknown, Unknown},
+		"no commit, empty":   {Partition{Committed: -1, Start: 10, End: 10}, 0, 0},
 		"share":              {Partition{Committed: 4, Completed: 5, End: 10, Next: found}, 1, time.Second},
 		"share, deleted":     {Partition{Committed: 4, Completed: 1, Start: 8, End: 10}, 2, Unknown},
 		"longest tail":       {Partition{End: MaxTailOffsets, Next: none}, 0, 0},
@@ -33,6 +34,52 @@ func TestPartitionLag(t *testing.T) {
 	} {
 		if n, d := tc.OffsetLag(), tc.TimeLag(time.UnixMilli(2000)); n != tc.offsets || d != tc.time {
 			t.Errorf("%s: got %d and %v, want %d and %v", name, n, d, tc.offsets, tc.time)
+		}
+	}
+}
+
+func TestPartitionDeleted(t *testing.T) {
+	for name, tc := range map[string]struct {
+		Partition
+		want int64
+	}{
+		"retained":               {Partition{Committed: 4, Start: 4, End: 10}, 0},
+		"overtaken":              {Partition{Committed: 4, Start: 70, End: 90}, 66},
+		"trailing marker":        {Partition{Committed: 9, Start: 10, End: 10}, 1},
+		"no commit":              {Partition{Committed: -1, Start: 70, End: 90}, Unknown},
+		"no commit, no deletion": {Partition{Committed: -1, End: 90}, 0},
+		"unknown start":          {Partition{Committed: 4, Start: Unknown}, Unknown},
+	} {
+		if got := tc.Deleted(); got != tc.want {
+			t.Errorf("%s: got %d, want %d", name, got, tc.want)
+		}
+	}
+}
+
+func TestTotal(t *testing.T) {
+	overtaken, filled := Partition{Committed: 1, Start: 4, End: 10}, Partition{Committed: -1, Start: 5, End: 25}
+	empty, offline := Partition{Committed: -1}, Partition{Start: Unknown, End: Unknown}
+	for name, tc := range map[string]struct {
+		consumed, others []Partition
+		want             [3]int64 // lag, deleted and without a commit
+		isKnown          bool
+	}{
+		"no partitions":    {},
+		"partly committed": {[]Partition{overtaken, filled, empty}, nil, [3]int64{6, 3, 20}, true},
+		"paused topic":     {[]Partition{overtaken}, []Partition{filled, offline}, [3]int64{6, 3, 0}, true},
+		"unavailable":      {[]Partition{overtaken, offline}, nil, [3]int64{6, 3, 0}, false},
+		"no commit":        {others: []Partition{filled, empty}},
+		"no commit, empty": {others: []Partition{empty}, isKnown: true},
+	} {
+		var got Total
+		for _, p := range tc.consumed {
+			got.Add(p, true)
+		}
+		for _, p := range tc.others {
+			got.Add(p, false)
+		}
+		if [3]int64{got.Lag, got.Deleted, got.WithoutCommit} != tc.want || got.IsKnown() != tc.isKnown {
+			t.Errorf("%s: got %+v, want %v (known: %t)", name, got, tc.want, tc.isKnown)
 		}
 	}
 }

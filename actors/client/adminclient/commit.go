@@ -22,7 +22,6 @@ var errMissingFromResponse = errors.New("the broker's response omits this partit
 // as UNKNOWN_TOPIC_OR_PARTITION.
 func (cl Client) commitOffsets(
 	ctx context.Context, header kmsg.OffsetCommitRequest, offsets kadm.Offsets, topics kadm.TopicDetails,
-	tags map[topicPartition]kmsg.Tags,
 ) (kadm.OffsetResponses, error) {
 	if len(offsets) == 0 {
 		return nil, nil // kadm would list all topics.
@@ -36,7 +35,7 @@ func (cl Client) commitOffsets(
 				return nil, err
 			}
 		}
-		return cl.sendCommit(ctx, header, offsets, topics, tags)
+		return cl.sendCommit(ctx, header, offsets, topics)
 	})
 }
 
@@ -47,7 +46,6 @@ func isNetworkError(err error) bool {
 // sendCommit sends one OffsetCommit request, which identifies topics by ID since version 10.
 func (cl Client) sendCommit(
 	ctx context.Context, request kmsg.OffsetCommitRequest, offsets kadm.Offsets, topics kadm.TopicDetails,
-	tags map[topicPartition]kmsg.Tags,
 ) (kadm.OffsetResponses, error) {
 	results := kadm.OffsetResponses{}
 	names := map[kadm.TopicID]string{}
@@ -62,7 +60,6 @@ func (cl Client) sendCommit(
 			results.Add(kadm.OffsetResponse{Offset: o, Err: cmp.Or(topic.Err, errMissingFromResponse)})
 			p := kmsg.NewOffsetCommitRequestTopicPartition()
 			p.Partition, p.Offset, p.LeaderEpoch = o.Partition, o.At, o.LeaderEpoch
-			p.UnknownTags = tags[topicPartition{name, o.Partition}]
 			if o.Metadata != "" {
 				p.Metadata = &o.Metadata
 			}

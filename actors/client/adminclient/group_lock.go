@@ -121,7 +121,7 @@ func (l *GroupLock) startHeartbeats(ctx context.Context) {
 func (l *GroupLock) CommitOffsets(ctx context.Context, offsets kadm.Offsets) (kadm.OffsetResponses, error) {
 	header := kmsg.NewOffsetCommitRequest()
 	header.Group, header.MemberID, header.Generation = l.group, l.member, l.generation
-	return l.client.commitOffsets(ctx, header, offsets, nil, nil)
+	return l.client.commitOffsets(ctx, header, offsets, nil)
 }
 
 // Unlock releases the lock, even if ctx is done. After a failure, the lock expires.

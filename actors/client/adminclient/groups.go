@@ -43,7 +43,7 @@ type Group struct {
 	ShareOffsets kadm.ShareOffsets
 	CommittedErr error
 
-	Losses []offsets.PartitionOffset // sorted by partition; see LoadCommittedAndLosses
+	Skips []offsets.PartitionOffset // sorted by partition; see LoadCommittedAndSkips
 }
 
 // Member is a member of a group of any type.

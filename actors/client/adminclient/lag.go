@@ -21,6 +21,10 @@ type PartitionLag struct {
 	Progress
 	Lag     lag.Partition
 	Skipped bool // `group skip` set the offset, and no consumer has committed a later one
+	// Unconsumed is set if the group has no commit in any partition of the topic.
+	Unconsumed bool
+	// Unlisted is set if the partition is neither committed nor assigned, so that Progress omits it.
+	Unlisted bool
 }
 
 // Topics returns the sorted topics in which the groups have committed offsets or assignments.
@@ -46,40 +50,73 @@ func (b Bounds) Lookup(topic string, partition int32) (start, end int64) {
 	return offset(b.Starts), offset(b.Ends)
 }
 
-// Lags returns one element for each partition of Progress. bounds returns -1 for an unknown offset.
-// The caller must complete the result with ResolveLag.
-func (g *Group) Lags(bounds func(topic string, partition int32) (start, end int64)) (all []PartitionLag) {
+// Lags returns the sorted partitions of Progress, and the other partitions of the consumed topics
+// unless they have never had a record. The caller must complete the result with ResolveLag.
+func (g *Group) Lags(b Bounds) (all []PartitionLag) {
+	listed := kadm.TopicsSet{}
+	consumed := map[string]bool{}
 	for _, p := range g.Progress() {
-		stored := g.lossOf(p.Topic, p.Partition)
-		l := lag.Partition{Committed: p.Committed, Loss: stored.Loss}
-		l.Start, l.End = bounds(p.Topic, p.Partition)
+		l := lag.Partition{Committed: p.Committed}
+		l.Start, l.End = b.Lookup(p.Topic, p.Partition)
 
 		share, isShare := g.ShareOffsets[p.Topic][p.Partition]
+		isUnavailable := g.CommittedErr != nil || g.Committed[p.Topic][p.Partition].Err != nil
 		switch {
-		case g.CommittedErr != nil || g.Committed[p.Topic][p.Partition].Err != nil:
-			l.Start = lag.Unknown // An offset that could not be fetched must not default to the log start.
+		case isUnavailable:
+			l.Start = lag.Unknown // An offset that could not be fetched is not a missing commit.
 		case isShare && p.Committed >= 0 && share.Lag >= 0:
 			l.Completed = max(l.End-p.Committed-share.Lag, 0) // The protocol reports only the difference.
 		}
-		all = append(all, PartitionLag{Progress: p, Lag: l, Skipped: stored.Skipped})
+
+		all = append(all, PartitionLag{Progress: p, Lag: l, Skipped: g.isSkipped(p.Topic, p.Partition)})
+		listed.Add(p.Topic, p.Partition)
+		if p.Committed >= 0 || isUnavailable {
+			consumed[p.Topic] = true
+		}
+	}
+
+	for i, p := range all {
+		all[i].Unconsumed = !consumed[p.Topic]
+	}
+	for topic := range consumed {
+		all = appendUnlisted(all, b, topic, listed[topic])
+	}
+
+	slices.SortFunc(all, func(a, b PartitionLag) int {
+		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
+	})
+	return all
+}
+
+// appendUnlisted appends the partitions of a topic that are not listed and may have had records.
+func appendUnlisted(all []PartitionLag, b Bounds, topic string, listed map[int32]struct{}) []PartitionLag {
+	for partition := range b.Ends[topic] {
+		l := lag.Partition{Committed: -1}
+		l.Start, l.End = b.Lookup(topic, partition)
+
+		// kadm reports the error of a whole topic as partition -1.
+		if _, isListed := listed[partition]; !isListed && partition >= 0 && l.End != 0 {
+			p := Progress{Topic: topic, Partition: partition, Committed: -1, LeaderEpoch: -1}
+			all = append(all, PartitionLag{Progress: p, Lag: l, Unlisted: true})
+		}
 	}
 	return all
 }
 
-// LoadOffsetLags returns the lag and loss of each group's partitions, by group name. It does not
+// LoadOffsetLags returns the lag of each group's partitions, by group name. It does not
 // wait for elections. After a failure, it continues and returns partial results with the first
 // error.
 func (cl Client) LoadOffsetLags(ctx context.Context, names []string) (map[string][]PartitionLag, error) {
 	cl.CoordinatorTimeout = 0
 
 	all := cl.DescribeNamedGroups(ctx, names...)
-	groupErr := cl.LoadCommittedAndLosses(ctx, all...)
+	groupErr := cl.LoadCommittedAndSkips(ctx, all...)
 	bounds, boundsErr := cl.ListAuthorizedBounds(ctx, Topics(all...))
 
 	lags := make(map[string][]PartitionLag, len(all))
 	for _, g := range all {
 		groupErr = cmp.Or(groupErr, g.Err)
-		lags[g.Name] = g.Lags(bounds.Lookup)
+		lags[g.Name] = g.Lags(bounds)
 	}
 
 	resolveErr := cl.ResolveLag(ctx, LagOptions{}, slices.Collect(maps.Values(lags))...)
@@ -102,32 +139,22 @@ func (cl Client) ListAuthorizedBounds(ctx context.Context, topics []string) (Bou
 	return bounds, cmp.Or(listErr, retryErr, err)
 }
 
-// TotalLag returns the sum of the known offset lags and the number of partitions that it covers.
-func TotalLag(partitions []PartitionLag) (total int64, known int) {
+// TotalLag returns the sum of a group's partitions.
+func TotalLag(partitions []PartitionLag) (total lag.Total) {
 	for _, p := range partitions {
-		if n := p.Lag.OffsetLag(); n != lag.Unknown {
-			total += n
-			known++
-		}
+		total.Add(p.Lag, !p.Unconsumed)
 	}
-	return total, known
-}
-
-// CompleteLag returns the total offset lag. ok is false if the lag of any partition is unknown, or
-// if the list is empty.
-func CompleteLag(partitions []PartitionLag) (total int64, ok bool) {
-	total, known := TotalLag(partitions)
-	return total, known > 0 && known == len(partitions)
+	return total
 }
 
 // MaxTimeLag returns the maximum known time lag. It returns lag.Unknown instead of zero if the time
-// lag of any partition is unknown, or if the list is empty.
+// lag of any partition in a consumed topic is unknown, or if the total lag is.
 func MaxTimeLag(partitions []PartitionLag, now time.Time) (longest time.Duration) {
-	complete := len(partitions) > 0
+	complete := TotalLag(partitions).IsKnown()
 	for _, p := range partitions {
 		d := p.Lag.TimeLag(now)
 		longest = max(longest, d)
-		complete = complete && d != lag.Unknown
+		complete = complete && (d != lag.Unknown || p.Unconsumed)
 	}
 
 	if longest == 0 && !complete {

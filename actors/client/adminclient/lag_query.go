@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -100,22 +99,21 @@ func (cl Client) requestPending(
 	return all
 }
 
-// LoadCommittedAndLosses is like LoadCommitted, and also sets Losses. Kafka reports none. A
-// partition with a loss but without a commit has the Committed offset -1.
-func (cl Client) LoadCommittedAndLosses(ctx context.Context, all ...*Group) error {
+// LoadCommittedAndSkips is like LoadCommitted, and also sets Skips. Kafka reports none.
+func (cl Client) LoadCommittedAndSkips(ctx context.Context, all ...*Group) error {
 	err := cl.LoadCommitted(ctx, all...)
-	_, lossErr := withCoordinatorRetry(ctx, cl, func(ctx context.Context, all []*Group) (struct{}, error) {
-		return struct{}{}, cl.loadLosses(ctx, all)
+	_, skipErr := withCoordinatorRetry(ctx, cl, func(ctx context.Context, all []*Group) (struct{}, error) {
+		return struct{}{}, cl.loadSkips(ctx, all)
 	}, all)
-	return cmp.Or(err, lossErr)
+	return cmp.Or(err, skipErr)
 }
 
-// loadLosses sets the Losses of the groups whose offsets were loaded, and returns the first error.
-func (cl Client) loadLosses(ctx context.Context, all []*Group) (first error) {
+// loadSkips sets the Skips of the groups whose offsets were loaded, and returns the first error.
+func (cl Client) loadSkips(ctx context.Context, all []*Group) (first error) {
 	byName := map[string][]*Group{}
 	request := kmsg.NewPtrOffsetFetchRequest()
 	for _, g := range all {
-		if g.Err != nil || g.CommittedErr != nil {
+		if g.Err != nil || g.CommittedErr != nil || g.Type == ShareGroup {
 			continue
 		}
 		byName[g.Name] = append(byName[g.Name], g)
@@ -139,16 +137,16 @@ func (cl Client) loadLosses(ctx context.Context, all []*Group) (first error) {
 
 		for _, fetched := range response.Groups {
 			if fetched.ErrorCode == kerr.GroupIDNotFound.Code {
-				continue // Kafka has no offsets for a share group.
+				continue // The group has just been deleted.
 			}
 
-			var losses []offsets.PartitionOffset
+			var skips []offsets.PartitionOffset
 			err := kerr.ErrorForCode(fetched.ErrorCode)
 			if tag, found := clusterinfo.FindLagTag(&fetched.UnknownTags); found {
-				err = cmp.Or(err, json.Unmarshal(tag, &losses))
+				err = cmp.Or(err, json.Unmarshal(tag, &skips))
 			}
 			for _, g := range byName[fetched.Group] {
-				g.setLosses(losses)
+				g.Skips = skips
 			}
 			first = cmp.Or(first, err)
 		}
@@ -156,34 +154,9 @@ func (cl Client) loadLosses(ctx context.Context, all []*Group) (first error) {
 	return first
 }
 
-func (g *Group) setLosses(losses []offsets.PartitionOffset) {
-	g.Losses = losses
-	for _, l := range losses {
-		if _, listed := g.Committed.Lookup(l.Topic, l.Partition); !listed && g.Type != ShareGroup {
-			g.Committed.Add(kadm.OffsetResponse{
-				Offset: kadm.Offset{Topic: l.Topic, Partition: l.Partition, At: -1, LeaderEpoch: -1},
-			})
-		}
-	}
-}
-
-// lossOf returns the element of Losses for a partition, or zero.
-func (g *Group) lossOf(topic string, partition int32) offsets.PartitionOffset {
+// isSkipped reports whether Skips marks a partition.
+func (g *Group) isSkipped(topic string, partition int32) bool {
 	key := offsets.PartitionOffset{Topic: topic, Partition: partition}
-	if i, found := slices.BinarySearchFunc(g.Losses, key, offsets.ComparePartitions); found {
-		return g.Losses[i]
-	}
-	return offsets.PartitionOffset{}
-}
-
-// TotalLost returns the number of offsets that were deleted before the group committed them. It
-// returns lag.Unknown instead of 0 if the number is unknown for any partition.
-func TotalLost(partitions []PartitionLag) (total int64) {
-	for _, p := range partitions {
-		total += max(p.Lag.Lost(), 0)
-	}
-	if total == 0 && slices.ContainsFunc(partitions, func(p PartitionLag) bool { return p.Lag.Lost() == lag.Unknown }) {
-		return lag.Unknown
-	}
-	return total
+	i, found := slices.BinarySearchFunc(g.Skips, key, offsets.ComparePartitions)
+	return found && g.Skips[i].Skipped
 }

@@ -52,3 +52,15 @@ func (g *Group) committedProgressBytes() (bytes int64) {
 	}
 	return bytes
 }
+
+// ReserveUnlisted charges the partitions that Group.Lags adds to those of the group's description
+// and offsets.
+func (cl Client) ReserveUnlisted(lags []PartitionLag) error {
+	var bytes int64
+	for _, p := range lags {
+		if p.Unlisted {
+			bytes += progressBytes
+		}
+	}
+	return cl.reserve(bytes)
+}

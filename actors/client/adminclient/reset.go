@@ -13,7 +13,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/troupe-mq/troupe/actors/component/clusterinfo"
-	"github.com/troupe-mq/troupe/protocol/coordination/group/offsets"
 )
 
 // ResetRequest selects the partitions and the new offsets of a reset.
@@ -69,7 +68,6 @@ type OffsetChange struct {
 	Committed *int64 // nil if no offset is committed
 
 	topics kadm.TopicDetails // shared by all changes of a plan; nil without ResetRequest.Lookups
-	tags   kmsg.Tags         // of the partition in the request
 }
 
 // ResetPlan lists the changes of a reset, sorted by partition. Callers may remove changes before they
@@ -137,9 +135,6 @@ func (cl Client) PlanReset(ctx context.Context, g *Group, r ResetRequest) (plan 
 			c.Err = cmp.Or(c.Err, o.Err)
 		} else if ok && o.At >= 0 {
 			c.Committed = &o.At
-			if o.At < t.Start && !r.Unclamped {
-				c.tags = offsets.LogBoundsTags(t.Start, t.End)
-			}
 			if r.Shift != nil {
 				c.MoveTo(shiftOffset(o.At, *r.Shift))
 			}
@@ -184,12 +179,10 @@ func (cl Client) ApplyReset(ctx context.Context, g *Group, plan ResetPlan) error
 	}
 
 	to := kadm.Offsets{}
-	tags := map[topicPartition]kmsg.Tags{}
 	var topics kadm.TopicDetails
 	for _, c := range plan {
 		topics = c.topics
 		to.AddOffset(c.Topic, c.Partition, c.Offset, -1)
-		tags[topicPartition{c.Topic, c.Partition}] = c.tags
 	}
 
 	if g.Type == ShareGroup {
@@ -203,7 +196,7 @@ func (cl Client) ApplyReset(ctx context.Context, g *Group, plan ResetPlan) error
 	header := kmsg.NewOffsetCommitRequest()
 	header.Group = g.Name
 	header.UnknownTags.Set(clusterinfo.ResetTag, nil)
-	results, err := cl.commitOffsets(ctx, header, to, topics, tags)
+	results, err := cl.commitOffsets(ctx, header, to, topics)
 	for i, c := range plan {
 		plan[i].Err = results[c.Topic][c.Partition].Err
 	}

@@ -9,7 +9,7 @@ import "github.com/twmb/franz-go/pkg/kmsg"
 //   - ListOffsets response partition: a lag.Pending for each position, or null if the client may
 //     not read the topic.
 //   - OffsetFetch request group: an empty value.
-//   - OffsetFetch response group: a list of offsets.PartitionOffset with losses or skips.
+//   - OffsetFetch response group: a list of offsets.PartitionOffset that includes the skips.
 const LagTag = 29310
 
 // MaxLagPositions limits the positions in the LagTag fields of one ListOffsets request.

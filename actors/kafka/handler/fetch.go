@@ -331,8 +331,8 @@ func (f *fetchState) readPartitions(image *metadata.Image, expired bool) *protoc
 		if n := p.records.Len(); n > 0 {
 			p.ref.AddFetchedBytes(n)
 		}
-		if p.deleted && !f.isProbe {
-			p.ref.CountFetchOfDeleted()
+		if p.deleted > 0 && !f.isProbe {
+			p.ref.CountFetchOfDeleted(f.call.Cluster.Runtime().Now(), p.deleted)
 		}
 	}
 	for _, h := range result.spans {
@@ -425,7 +425,7 @@ type partitionFetchResult struct {
 	rejected *metadata.Partition // set if the response needs a leader hint
 	ref      *replica.Ref        // replica that served the read
 	atEnd    bool                // the response had capacity, and the fetch offset is the end of the readable records
-	deleted  bool                // the fetch offset is below the log start
+	deleted  int64               // offsets from the fetch offset to the log start
 }
 
 // isChanged reports whether the result tells the session's client anything new.
@@ -498,7 +498,7 @@ func (f *fetchState) readPartition(
 	offset := local.readOffset(cached.request.FetchOffset)
 	p.atEnd = result.bytes < result.maxBytes && offset == f.readableEnd(local.view)
 	p.records = f.readRecords(local.view, cached, offset, out, result)
-	p.deleted = isFetchOfDeleted(out, offset)
+	p.deleted = deletedOffsets(out, offset)
 	result.addFetchSpan(local.view, local.partition, offset, p.records)
 
 	// Without a record to return, only an empty batch can move a consumer out of a lost log. Kafka
@@ -511,9 +511,12 @@ func (f *fetchState) readPartition(
 	return p
 }
 
-// isFetchOfDeleted reports whether a fetch from offset failed because its records were deleted.
-func isFetchOfDeleted(out *kmsg.FetchResponseTopicPartition, offset int64) bool {
-	return out.ErrorCode == kerr.OffsetOutOfRange.Code && offset >= 0 && offset < out.LogStartOffset
+// deletedOffsets returns the number of deleted offsets that made a fetch from offset fail, or 0.
+func deletedOffsets(out *kmsg.FetchResponseTopicPartition, offset int64) int64 {
+	if out.ErrorCode != kerr.OffsetOutOfRange.Code || offset < 0 {
+		return 0
+	}
+	return max(out.LogStartOffset-offset, 0)
 }
 
 // readOffset returns the offset from which a fetch reads. In a recreated partition, a position in the

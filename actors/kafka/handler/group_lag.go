@@ -3,7 +3,6 @@ package handler
 import (
 	"context"
 	"encoding/json"
-	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -59,17 +58,16 @@ func (q *pendingQuery) close() {
 	}
 }
 
-// addLosses adds the group's losses to out if they are requested. It runs on the coordinator.
-func addLosses(
+// addSkips adds the group's skipped offsets to out if requested. It runs on the coordinator.
+func addSkips(
 	coord *group.Coordinator, topics offsets.TopicLookup, want kmsg.OffsetFetchRequestGroup,
 	out *kmsg.OffsetFetchResponseGroup,
 ) {
 	if _, found := clusterinfo.FindLagTag(&want.UnknownTags); !found {
 		return
 	}
-	if losses := coord.Losses(want.Group, topics); losses != nil {
-		slices.SortFunc(losses, offsets.ComparePartitions)
-		setLagTag(&out.UnknownTags, losses)
+	if skips := coord.Skips(want.Group, topics); skips != nil {
+		setLagTag(&out.UnknownTags, skips)
 	}
 }
 

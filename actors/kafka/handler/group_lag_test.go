@@ -64,12 +64,13 @@ func TestGroupLagExcludesDeletedRecords(t *testing.T) {
 
 func TestFetchCountsOnlyDeletedOffsets(t *testing.T) {
 	c := newCluster(t, nil)
-	if p := c.produce(9, -1, batch.Build(newRecords(10))); p.ErrorCode != 0 {
+	if p := c.produce(9, -1, batch.Build(newRecords(30))); p.ErrorCode != 0 {
 		t.Fatalf("%+v", p)
 	}
-	c.checkDeleteRecords(4, 4, 0)
+	c.checkDeleteRecords(20, 20, 0)
 
-	for _, offset := range []int64{3, 4, 11} {
+	// The 16 offsets from offset 4 may all have been transaction markers.
+	for _, offset := range []int64{3, 4, 20, 31} {
 		r, topic, partition := c.fetchRequest(12, offset)
 		topic.Partitions = append(topic.Partitions, partition)
 		r.Topics = append(r.Topics, topic)

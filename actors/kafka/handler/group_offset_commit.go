@@ -38,11 +38,8 @@ func offsetCommit(c *Call) {
 
 	c.Group(request.Group, authz.Read).Do(func(now int64, coord *group.Coordinator) {
 		commit := coord.Commit
-		switch {
-		case clusterinfo.HasSkipTag(&request.UnknownTags):
+		if clusterinfo.HasSkipTag(&request.UnknownTags) {
 			commit = coord.Skip
-		case clusterinfo.HasResetTag(&request.UnknownTags):
-			commit = coord.Reset
 		}
 
 		commit(now, request, topics, func(r kmsg.Response) {

@@ -190,7 +190,7 @@ func fetchGroupOffsets(
 	}
 
 	topics := c.authorizedTopicLookup(authz.Describe)
-	addLosses(coord, topics, want, out)
+	addSkips(coord, topics, want, out)
 
 	requireStable := c.Body.(*kmsg.OffsetFetchRequest).RequireStable
 	if want.Topics == nil {

@@ -184,7 +184,7 @@ var groupsBoard = Board{
 		newSection("Lag measurement",
 			newPanel("Lag sample age", "s", "Time since the lag was measured. It grows while a partition is unavailable.",
 				maxBy("group", `troupe_group_lag_sample_age_seconds{group=~"$group"}`)).threshold("orange", 300),
-			newPanel("Partitions without a commit", "short", "Their lag is measured from the log start offset.",
+			newPanel("Partitions without a commit", "short", "Their lag is unknown, so the other panels omit it.",
 				sumBy("group, topic", `troupe_group_uncommitted_partitions{group=~"$group"}`)),
 		),
 	},

@@ -13,8 +13,8 @@ import (
 
 // Dependents holds the clients and groups that the deletion of a topic affects.
 type Dependents struct {
-	Clients []traffic.Entry  // grouped by client and topic
-	Unread  map[string]int64 // offset lag by group; see AddUnread
+	Clients []traffic.Entry      // grouped by client and topic
+	Unread  map[string]lag.Total // by group, in this topic
 	// IsLimited is set if the user's permissions can hide groups.
 	IsLimited bool
 
@@ -30,13 +30,17 @@ func (d *Dependents) AddTraffic(r traffic.Report, topic string, entries []traffi
 	}
 }
 
-// AddUnread adds a group's offset lag in a partition. A lag of lag.Unknown makes the total unknown.
-func (d Dependents) AddUnread(group string, offsets int64) {
-	if offsets == lag.Unknown || d.Unread[group] == lag.Unknown {
-		d.Unread[group] = lag.Unknown
-	} else {
-		d.Unread[group] += offsets
+// describeTotal returns a group's total offset lag as a phrase, with the offsets that it omits.
+func describeTotal(t lag.Total) string {
+	switch {
+	case t.HasNoCommit() && !t.IsKnown():
+		return "no commit"
+	case !t.IsKnown():
+		return "lag unknown"
+	case t.WithoutCommit > 0:
+		return fmt.Sprintf("%s, and %d in partitions without a commit", Count(t.Lag, "offset"), t.WithoutCommit)
 	}
+	return Count(t.Lag, "offset")
 }
 
 // maxClientsNamed limits the writers and the readers of Dependents.Lines.
@@ -61,11 +65,7 @@ func (d Dependents) Lines(maxBytes int) (lines []string) {
 	}
 
 	for _, group := range slices.Sorted(maps.Keys(d.Unread)) {
-		if offsets := d.Unread[group]; offsets == lag.Unknown {
-			groups = append(groups, group+" (lag unknown)")
-		} else {
-			groups = append(groups, group+" ("+Count(offsets, "offset")+")")
-		}
+		groups = append(groups, group+" ("+describeTotal(d.Unread[group])+")")
 	}
 	if d.IsLimited {
 		groups = append(groups, "any that your permissions hide")

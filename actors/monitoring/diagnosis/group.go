@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/troupe-mq/troupe/actors/monitoring/traffic"
 	"github.com/troupe-mq/troupe/protocol/lag"
 	"github.com/troupe-mq/troupe/protocol/shell"
 )
@@ -27,9 +28,11 @@ type Group struct {
 	History    []Sample  // earlier observations, oldest first
 	// Reported holds the causes that nodes report for the partitions with HasReportedCause.
 	Reported []Finding
-	// Uncommitted lists the partitions in the group's topics that hold records but have no commit.
-	// It is set only if the group has no members, because the lag then omits these partitions.
-	Uncommitted []PartitionOffsets
+	// DeletedFetches holds the time of the last fetch of deleted offsets by any consumer, by topic.
+	DeletedFetches map[string]time.Time
+	// Throttled lists the readers of the group's topics that have a member's client ID and are
+	// throttled for at least MinThrottleMS per second.
+	Throttled []traffic.Entry
 }
 
 // Offsets holds the offsets of a partition. A missing or unknown offset is -1.
@@ -44,6 +47,9 @@ func (o Offsets) position() int64 { return max(o.Committed, o.Start) }
 // isCommitDeleted reports whether the committed offset is below the log start.
 func (o Offsets) isCommitDeleted() bool { return o.Committed >= 0 && o.Committed < o.Start }
 
+// hasNoCommit reports whether the group is known to have no commit in the partition.
+func (o Offsets) hasNoCommit() bool { return o.Committed < 0 && o.Start >= 0 && o.End >= 0 }
+
 // HasOpenTransaction reports whether records are hidden from read_committed consumers.
 func (o Offsets) HasOpenTransaction() bool { return o.Stable >= 0 && o.Stable < o.End }
 
@@ -56,6 +62,7 @@ type PartitionOffsets struct {
 	HasRecord   bool         // a pending record was read
 	Drained     bool         // the remaining offsets were read and contain no pending record
 	Skipped     bool         // `group skip` set Committed, and no consumer has committed a later offset
+	HasEpoch    bool         // the commit has a leader epoch, unlike that of a reset
 	Transaction *Transaction // nil if no open transaction was identified
 	Retention   Retention
 
@@ -67,7 +74,14 @@ type Sample struct {
 	Time        time.Time
 	Rebalancing bool
 	HasMembers  bool
-	Offsets     map[TopicPartition]Offsets
+	Partitions  map[TopicPartition]PartitionSample // omits those with unknown offsets
+}
+
+// PartitionSample is one observation of a group's progress in a partition.
+type PartitionSample struct {
+	Offsets
+	Member            string // "" during a rebalance
+	Skipped, HasEpoch bool
 }
 
 // Sample returns the current observation, for the History of a later diagnosis.
@@ -76,11 +90,16 @@ func (g Group) Sample() Sample {
 		Time:        g.Time,
 		Rebalancing: g.isRebalancing(),
 		HasMembers:  g.Members > 0,
-		Offsets:     make(map[TopicPartition]Offsets, len(g.Partitions)),
+		Partitions:  make(map[TopicPartition]PartitionSample, len(g.Partitions)),
 	}
 	for _, p := range g.Partitions {
-		if p.End >= 0 && p.Lag >= 0 {
-			s.Offsets[p.TopicPartition] = p.Offsets
+		if s.Rebalancing {
+			p.Member = ""
+		}
+		if (p.End >= 0 && p.Lag >= 0) || p.hasNoCommit() {
+			s.Partitions[p.TopicPartition] = PartitionSample{
+				Offsets: p.Offsets, Member: p.Member, Skipped: p.Skipped, HasEpoch: p.HasEpoch,
+			}
 		}
 	}
 	return s
@@ -91,8 +110,8 @@ func (g Group) isRebalancing() bool { return g.Members > 0 && g.State != "Stable
 // baseline returns the latest observation of p that is at least Window old.
 func (g Group) baseline(p PartitionOffsets) (Offsets, bool) {
 	for _, s := range slices.Backward(g.History) {
-		if o, ok := s.Offsets[p.TopicPartition]; ok && g.Time.Sub(s.Time) >= Window {
-			return o, true
+		if o, ok := s.Partitions[p.TopicPartition]; ok && g.Time.Sub(s.Time) >= Window {
+			return o.Offsets, true
 		}
 	}
 	return Offsets{}, false
@@ -122,21 +141,29 @@ func (g Group) Diagnose() (all []Finding, final bool) {
 
 	switch {
 	case len(behind) > 0 || awaitsAssignment:
-		all = append(all, g.diagnoseMembers(behind)...)
-		return all, g.observedFor() >= Window && !Has(all, Inconclusive)
+		for _, f := range g.diagnoseMembers(behind) {
+			all = append(all, g.withThrottling(f))
+		}
+		return all, g.observedFor() >= Window && !Has(all, Inconclusive) && !slices.ContainsFunc(all, lacksRates)
 	case len(lagging) > 0 && !slices.ContainsFunc(all, explainsLag):
 		all = append(all, note(KeepingUp, "the group is keeping up").
 			withEvidence("it has committed the end offsets of a recent sample, so the lag consists of newer records"))
-	case len(lagging) == 0 && len(g.Uncommitted) > 0:
-		f := g.describeNoConsumers(nil)
-		f.Fault = false // Consumers that assign partitions manually may be idle, and need only some.
-		all = append(all, f)
+	case len(g.Partitions) == 0 && len(all) == 0:
+		// A consumer that fails on its first record has no assignment between its restarts.
+		return nil, g.observedFor() >= Window
 	}
-	return all, !Has(all, Inconclusive, NoLeader)
+
+	// A group that is blocked at its first record has no lag that would prolong the observation.
+	mayBeBlocked := g.observedFor() < Window && slices.ContainsFunc(g.Partitions, func(p PartitionOffsets) bool {
+		return p.hasNoCommit() && p.HasOpenTransaction()
+	})
+	return all, !mayBeBlocked && !Has(all, Inconclusive, NoLeader)
 }
 
-// explainsLag reports whether f is more than a reminder of an old loss.
-func explainsLag(f Finding) bool { return f.Fault || f.Code != RecordsDeleted }
+// explainsLag reports whether f concerns the lag of the committed partitions.
+func explainsLag(f Finding) bool {
+	return f.Fault || !slices.Contains([]Code{RecordsDeleted, DeletedFetched, NoCommit}, f.Code)
+}
 
 // diagnoseLogs returns the causes in the partitions themselves, and the lagging partitions that
 // these causes do not explain.
@@ -146,7 +173,7 @@ func (g Group) diagnoseLogs() (all []Finding, lagging []PartitionOffsets) {
 		switch {
 		case p.Leaderless:
 			leaderless = append(leaderless, p)
-		case p.End < 0 || p.Lag < 0:
+		case (p.End < 0 || p.Lag < 0) && !p.hasNoCommit():
 			unknown = append(unknown, p)
 		case lag.Partition{Committed: p.Committed, End: p.End}.IsBeyondEnd():
 			beyondEnd = append(beyondEnd, p)
@@ -179,7 +206,7 @@ func (g Group) diagnoseLogs() (all []Finding, lagging []PartitionOffsets) {
 	if g.Members == 0 {
 		lagging = append(lagging, blocked...) // ending the transaction would not be sufficient
 	}
-	return append(all, g.diagnoseRetention()...), lagging
+	return slices.Concat(all, g.diagnoseRetention(), g.diagnoseMissingCommits()), lagging
 }
 
 // isBlocked reports whether the group waits at a transaction that has been open for at least Window.
@@ -197,16 +224,24 @@ func (g Group) isBlocked(p PartitionOffsets) bool {
 	return wasOpenAtBaseline || isKnownToBeOld
 }
 
-// isKeepingUp reports whether the group has committed an end offset from the baseline or later.
+// isKeepingUp reports whether the group's last commit covers the log as of a Window before it. If
+// that commit is overdue, the present time counts instead.
 func (g Group) isKeepingUp(p PartitionOffsets) bool {
-	if before, ok := g.baseline(p); ok && before.End <= p.Committed {
-		return true
+	at := g.Time
+	if pause := g.pauseOf(p); pause.followsCommit && !pause.isOverdue() {
+		at = at.Add(-pause.length)
 	}
 
-	return slices.ContainsFunc(g.History, func(s Sample) bool {
-		o, ok := s.Offsets[p.TopicPartition]
-		return ok && g.Time.Sub(s.Time) <= Window && o.End <= max(p.Committed, o.Start)
-	})
+	for _, s := range slices.Backward(g.History) {
+		o, ok := s.Partitions[p.TopicPartition]
+		if ok && o.End <= max(p.Committed, o.Start) {
+			return true
+		}
+		if ok && at.Sub(s.Time) >= Window {
+			break
+		}
+	}
+	return false
 }
 
 // diagnoseMembers explains why the group has not caught up in the given partitions.
@@ -254,8 +289,7 @@ func (g Group) diagnoseMembers(behind []PartitionOffsets) (all []Finding) {
 	if unassigned := byMember[""]; g.Members > 0 && !g.isRebalancing() && unassigned != nil {
 		delete(byMember, "")
 		f := fault(Unassigned, "no member is assigned to %s", List(unassigned)).
-			withEvidence("the group has committed offsets for these partitions, but no member subscribes to them")
-		f = g.withResetOfDeleted(f, unassigned).
+			withEvidence("the group has committed offsets for these partitions, but no member subscribes to them").
 			withRemedy("subscribe the consumers to the topic again if it is still needed")
 		all = append(all, g.withOffsetDeletion(f, unassigned))
 	}
@@ -269,7 +303,10 @@ func (g Group) describeNoConsumers(behind []PartitionOffsets) Finding {
 	}
 
 	f := fault(NoConsumers, "the group has no running consumers").withEvidence("%s", evidence)
-	f = g.withResetOfUncommitted(g.withResetOfDeleted(f, g.Partitions)).
+	if len(behind) > 0 {
+		f = f.withEvidence("it continues at %s", listPositions(behind))
+	}
+	f = g.withResetOfDeleted(f, g.Partitions).
 		withRemedy("start its consumers; consumers that assign partitions manually are visible only by commits")
 	return withRestartAfterSkip(f, behind).
 		withRemedy("%s   # if the group is no longer needed; it discards the group's offsets",
@@ -277,9 +314,37 @@ func (g Group) describeNoConsumers(behind []PartitionOffsets) Finding {
 }
 
 func (g Group) needsMoreSamples() Finding {
-	return note(Inconclusive, "insufficient evidence: the group has not been observed for long enough").
-		withEvidence("observed for %s; a diagnosis needs at least %s and several commits", g.observedFor(), Window).
-		withRemedy("%s", shell.Command("troupe explain lag", g.Name, "--watch 1m"))
+	f := note(Inconclusive, "insufficient evidence: the group has not been observed for long enough").
+		withEvidence("observed for %s; a diagnosis needs at least %s", g.observedFor(), Window)
+	if g.observedFor() >= Window {
+		f = note(Inconclusive, "insufficient evidence: too few consecutive commits were observed").
+			withEvidence("observed for %s; a comparison with the producers needs two commits without a reset "+
+				"or a rebalance between them", g.observedFor())
+	}
+	return g.withLongerWatch(f)
+}
+
+// withLongerWatch advises an observation that is longer than this one and maxCommitInterval.
+func (g Group) withLongerWatch(f Finding) Finding {
+	watch := max(maxCommitInterval+Window, 2*g.observedFor())
+	return f.withRemedy("%s", shell.Command("troupe explain lag", g.Name, "--watch "+watch.String()))
+}
+
+// MinThrottleMS is the throttle time per second from which a quota is a cause of lag.
+const MinThrottleMS = 100
+
+// withThrottling adds the throttled members to a finding about the members' progress.
+func (g Group) withThrottling(f Finding) Finding {
+	if len(g.Throttled) == 0 || f.Code == Unassigned {
+		return f
+	}
+
+	for _, e := range g.Throttled[:min(len(g.Throttled), maxListed)] {
+		f = f.withEvidence("a quota throttles client %s of %s for %.0f ms per second",
+			e.ClientID, e.Principal, e.Rate.ThrottleMS)
+	}
+	f.Remedies = slices.Insert(f.Remedies, 0, "troupe quota list   # raise the quota of the throttled client")
+	return f
 }
 
 // diagnoseProgress evaluates each member separately, because a busy member can process one partition
@@ -289,7 +354,7 @@ func (g Group) diagnoseProgress(samples []Sample, byMember map[string][]Partitio
 	trends := map[Code]trend{}
 	for _, member := range slices.Sorted(maps.Keys(byMember)) {
 		partitions := byMember[member]
-		if !slices.ContainsFunc(partitions, g.hasCommitted) {
+		if !slices.ContainsFunc(partitions, g.isCommitting) {
 			idle = append(idle, partitions...)
 			continue
 		}
@@ -306,94 +371,4 @@ func (g Group) diagnoseProgress(samples []Sample, byMember map[string][]Partitio
 		}
 	}
 	return all
-}
-
-func (g Group) hasCommitted(p PartitionOffsets) bool {
-	before, _ := g.baseline(p)
-	return before.Committed != p.Committed
-}
-
-// diagnoseIdle explains lagging partitions without a commit during Window.
-func (g Group) diagnoseIdle(idle []PartitionOffsets) Finding {
-	stalled := filter(idle, g.hasOverdueRecords)
-	if stalled == nil {
-		return note(Inconclusive, "insufficient evidence: the group may have no records to process").
-			withEvidence("no commit in %s, but the lag may consist of new records, transaction markers or "+
-				"records skipped by auto.offset.reset=latest", List(idle)).
-			withRemedy("check again while records are being produced")
-	}
-
-	p := stalled[0]
-	f := fault(NotCommitting, "the group is not committing offsets in %s", List(stalled)).
-		withEvidence("records have been available for at least %s without a commit", Window)
-	if p.Member != "" {
-		f = f.withEvidence("%s is assigned to member %s", p, p.Member)
-	}
-	f = f.withRemedy("check whether the consumer is hung, fails on a record, or commits less often than every %s", Window)
-	return g.withStuckOffsets(f, stalled)
-}
-
-// isStuck reports whether records have been available in p for Window without a commit.
-func (g Group) isStuck(p PartitionOffsets) bool {
-	_, observed := g.baseline(p)
-	return observed && !g.hasCommitted(p) && g.hasOverdueRecords(p)
-}
-
-// withStuckOffsets adds the next offsets of partitions without commits to f, and the commands that
-// show and skip the first of them.
-func (g Group) withStuckOffsets(f Finding, stuck []PartitionOffsets) Finding {
-	positions := make([]string, len(stuck))
-	for i, p := range stuck {
-		positions[i] = fmt.Sprintf("offset %d of %s", p.position(), p)
-	}
-
-	f = f.withEvidence("the group has not advanced from %s", List(positions))
-	f = withRestartAfterSkip(f, stuck)
-
-	// After a skip or a deletion, the consumers have not reached the record at the position.
-	reached := filter(stuck, func(p PartitionOffsets) bool { return !p.Skipped && !p.isCommitDeleted() })
-	if reached == nil {
-		return f
-	}
-
-	p := reached[0]
-	record := fmt.Sprintf("--partition %d --offset %d", p.Partition, p.position())
-	f = f.withRemedy("%s   # inspect the next record",
-		shell.Command("troupe consume", p.Topic, record, "--num 1 --format json"))
-	if g.Share {
-		return f
-	}
-
-	return f.withRemedy("%s   # only if the consumers fail on this record, which they then never process",
-		shell.Command("troupe group skip", g.Name, "--topic="+shell.Quote(p.Topic), record))
-}
-
-// withRestartAfterSkip names the consumers that may still retry a skipped record.
-func withRestartAfterSkip(f Finding, partitions []PartitionOffsets) Finding {
-	skipped := filter(partitions, func(p PartitionOffsets) bool { return p.Skipped })
-	for _, p := range skipped[:min(len(skipped), maxListed)] {
-		consumer := "the consumer of " + p.String()
-		if p.Member != "" {
-			consumer = "member " + p.Member
-		}
-		f = f.withEvidence("%s was skipped to offset %d, which a consumer fetches only when it starts", p, p.Committed).
-			withRemedy("stop and restart %s; skip again only if its log then shows a failure at offset %d",
-				consumer, p.Committed)
-	}
-	return f
-}
-
-// hasOverdueRecords reports whether a working consumer must have had records to commit.
-func (g Group) hasOverdueRecords(p PartitionOffsets) bool {
-	before, _ := g.baseline(p)
-	if p.Committed >= 0 {
-		// A small lag can consist of transaction markers, so it counts only if a record was read.
-		return before.Lag > lag.MaxMarkers || (before.Lag > 0 && p.HasRecord)
-	}
-
-	// The consumer may have started at the log end, so only records that arrived during the
-	// observation count, after two commit intervals.
-	return slices.ContainsFunc(g.History, func(s Sample) bool {
-		return g.Time.Sub(s.Time) >= Window*2/3 && s.Offsets[p.TopicPartition].End > before.End
-	})
 }

@@ -3,11 +3,11 @@ package diagnosis
 import (
 	"cmp"
 	"fmt"
-	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/troupe-mq/troupe/actors/monitoring/traffic"
 	"github.com/troupe-mq/troupe/protocol/lag"
 )
 
@@ -69,21 +69,23 @@ func TestDiagnoseGroup(t *testing.T) {
 			[]workload{constant(PartitionOffsets{Offsets: offsets(1, 50, 90, 90), Retention: Retention{Deleted: 49}})},
 			[]Code{RecordsDeleted, NoConsumers},
 		},
-		"beyond the end":           {"", []workload{idle(offsets(91, 0, 90, 90))}, []Code{CommitBeyondEnd}},
-		"blocked":                  {"", []workload{idle(offsets(5, 0, 5, 90))}, []Code{OpenTransaction}},
-		"blocked without a commit": {"", []workload{idle(offsets(-1, 0, 0, 90)), healthy}, []Code{OpenTransaction}},
+		"beyond the end": {"", []workload{idle(offsets(91, 0, 90, 90))}, []Code{CommitBeyondEnd}},
+		"blocked":        {"", []workload{idle(offsets(5, 0, 5, 90))}, []Code{OpenTransaction}},
+		"blocked without a commit": {
+			"", []workload{idle(offsets(-1, 0, 0, 90)), healthy}, []Code{OpenTransaction, NoCommit},
+		},
 		"blocked and slow": {
 			"", []workload{idle(offsets(5, 0, 6, 90)), slow}, []Code{OpenTransaction, SlowConsumers},
 		},
 		"hung before a transaction": {"", []workload{idle(offsets(5, 0, 80, 90))}, []Code{NotCommitting}},
 		"read_uncommitted":          {"", []workload{idle(offsets(90, 0, 5, 90))}, nil},
 		"trailing marker":           {"", []workload{idle(offsets(5, 0, 6, 6))}, []Code{Inconclusive}},
-		"started at the end":        {"", []workload{idle(offsets(-1, 0, 90, 90))}, []Code{Inconclusive}},
+		"started at the end":        {"", []workload{idle(offsets(-1, 0, 90, 90))}, []Code{NoCommit}},
 		"unknown offsets":           {"", []workload{idle(offsets(5, -1, -1, -1))}, []Code{Inconclusive}},
 		"leaderless":                {"", []workload{constant(PartitionOffsets{Leaderless: true})}, []Code{NoLeader}},
 		"never committed": {"", []workload{func(now, _ int64) PartitionOffsets {
 			return PartitionOffsets{Offsets: offsets(-1, 0, now, now)}
-		}}, []Code{NotCommitting}},
+		}}, []Code{NoCommit}},
 		"short transactions": {"", []workload{func(now, commit int64) PartitionOffsets {
 			return PartitionOffsets{Offsets: offsets(commit, 0, commit, now), Transaction: &Transaction{}}
 		}}, []Code{KeepingUp}},
@@ -102,7 +104,7 @@ func TestDiagnoseGroup(t *testing.T) {
 						g.Members = len(tc.workloads)
 					}
 					var findings []Finding
-					for now, final := start, false; !final && now <= start+20_000; now += interval {
+					for now, final := start, false; !final && now <= start+MaxHistory.Milliseconds(); now += interval {
 						observe(&g, now, tc.workloads...)
 						findings, final = g.Diagnose()
 					}
@@ -132,8 +134,8 @@ func TestFirstSampleClaimsNothingAboutCommits(t *testing.T) {
 	g := Group{State: "Empty", Partitions: []PartitionOffsets{{Offsets: Offsets{Stable: 9, End: 9, Lag: 9}}}}
 
 	all, _ := g.Diagnose()
-	if len(all) != 1 || !slices.Equal(all[0].Evidence, []string{"the group is Empty"}) {
-		t.Errorf("got %+v, want only the state as evidence", all)
+	if len(all) != 1 || all[0].Evidence[0] != "the group is Empty" || strings.Contains(fmt.Sprint(all), "observed") {
+		t.Errorf("got %+v, want the state as evidence, and no observation", all)
 	}
 }
 
@@ -163,4 +165,130 @@ func TestDiagnoseCrashLoopNamesOffset(t *testing.T) {
 			t.Errorf("%s: got %s (final: %t), want the offset and the command that skips it", name, text, final)
 		}
 	}
+}
+
+// watch samples a running group every second, and returns the last diagnosis as text.
+func watch(g *Group, from, seconds int64, workloads ...workload) (text string, hasFault bool) {
+	g.Name, g.State, g.Members = "billing", "Stable", max(g.Members, 1)
+	for second := from; second <= from+seconds; second++ {
+		observe(g, 1000*second, workloads...)
+		for i := range g.Partitions {
+			g.Partitions[i].Topic = cmp.Or(g.Partitions[i].Topic, "orders")
+			g.Partitions[i].Member = fmt.Sprint("member-", i%g.Members)
+		}
+	}
+
+	findings, _ := g.Diagnose()
+	return fmt.Sprint(findings), len(filter(findings, func(f Finding) bool { return f.Fault })) > 0
+}
+
+func checkText(t *testing.T, name, text string, phrases map[string]bool) {
+	t.Helper()
+	for phrase, want := range phrases {
+		if strings.Contains(text, phrase) != want {
+			t.Errorf("%s: got %s, want %q: %t", name, text, phrase, want)
+		}
+	}
+}
+
+// Kafka Streams commits every 30 seconds, and Kafka Connect every 60.
+func TestDiagnoseRareCommitsAreNoFault(t *testing.T) {
+	for _, interval := range []int64{30_000, 60_000} {
+		rare := func(now, _ int64) PartitionOffsets { return consuming(0, 100)(now, now-now%interval) }
+		for _, seconds := range []int64{0, 20, 30, 70, 180} {
+			for from := int64(120); from < 180; from += 7 {
+				text, hasFault := watch(&Group{}, from, seconds, rare)
+				isKeepingUp := text == "[]" || strings.Contains(text, "keeping up")
+				if hasFault || strings.Contains(text, "group skip") || (seconds == 180 && !isKeepingUp) {
+					t.Errorf("every %d ms, from second %d for %d: got %s", interval, from, seconds, text)
+				}
+			}
+		}
+	}
+}
+
+func TestDiagnoseOffersSkipOnlyAfterAMinute(t *testing.T) {
+	hung := constant(PartitionOffsets{Offsets: offsets(20, 0, 90, 90), HasRecord: true})
+	for seconds, isStuck := range map[int64]bool{20: false, 60: false, 70: true} {
+		text, hasFault := watch(&Group{}, 60, seconds, hung)
+		checkText(t, fmt.Sprint(seconds), text, map[string]bool{"offset 20 of orders-0": true, "group skip": isStuck})
+		if hasFault != isStuck {
+			t.Errorf("after %d seconds: got %s, want a fault: %t", seconds, text, isStuck)
+		}
+	}
+}
+
+func TestDiagnoseAdvisesConsumersOnlyIfTheyHelp(t *testing.T) {
+	slow, idle := consuming(0, 20), constant(PartitionOffsets{})
+	throttled := []traffic.Entry{
+		{Principal: "User:app", ClientID: "loader", Rate: traffic.Counts[float64]{ThrottleMS: 999}},
+	}
+	for name, tc := range map[string]struct {
+		group     Group
+		workloads []workload
+		want      string
+	}{
+		"shared member": {Group{}, []workload{slow, slow, idle}, "start more consumers: the group has 1 for 2 lagging"},
+		"hot partition": {Group{}, []workload{slow, idle, idle, idle}, "1 of the 4 partitions of orders"},
+		"all busy":      {Group{Members: 2}, []workload{slow, slow}, "add-partitions"},
+		"quota":         {Group{Throttled: throttled}, []workload{slow, slow}, "client loader of User:app for 999 ms"},
+	} {
+		text, _ := watch(&tc.group, 60, 30, tc.workloads...)
+		checkText(t, name, text, map[string]bool{tc.want: true, "more consumers": name == "shared member"})
+	}
+}
+
+func TestDiagnoseRateExcludesReset(t *testing.T) {
+	for name, jump := range map[string]func(p *PartitionOffsets, hasJumped bool){
+		"skip":           func(p *PartitionOffsets, hasJumped bool) { p.Skipped = hasJumped && p.Committed == 1e6+7000 },
+		"deleted offset": func(p *PartitionOffsets, _ bool) { p.Start = 1e6 },
+	} {
+		text, _ := watch(&Group{}, 60, 40, func(now, commit int64) PartitionOffsets {
+			p := consuming(1e7, 10)(now, commit)
+			if commit >= 70_000 {
+				p.Committed += 1e6
+			}
+			jump(&p, commit >= 70_000)
+			return p
+		})
+		checkText(t, name, text, map[string]bool{"slower than producers": true, "commits 100 offsets/s": true})
+	}
+}
+
+func TestDiagnoseDeletedOffsets(t *testing.T) {
+	// The consumer has fetched the deleted records, and commits below the log start.
+	prefetched := func(now, _ int64) PartitionOffsets {
+		at := now / 1000
+		return PartitionOffsets{Offsets: offsets(at, 1000, 1500, 1500), Retention: Retention{Deleted: 1000 - at}}
+	}
+	text, hasFault := watch(&Group{}, 60, 20, prefetched)
+	checkText(t, "running", text, map[string]bool{
+		"starts 920 offsets after": true, "reset": false, "insufficient": false,
+	})
+	if !hasFault {
+		t.Errorf("running: got %s, want a fault", text)
+	}
+
+	marker := constant(PartitionOffsets{Offsets: offsets(9, 10, 10, 10), Retention: Retention{Deleted: 1}})
+	if text, hasFault = watch(&Group{}, 60, 0, marker); hasFault || !strings.Contains(text, "starts 1 offset after") {
+		t.Errorf("trailing marker: got %s, want the gap without a fault", text)
+	}
+
+	overdue := constant(PartitionOffsets{Retention: Retention{Used: 4.45, Limit: "retention.ms"}})
+	text, _ = watch(&Group{}, 60, 0, overdue)
+	checkText(t, "overdue", text, map[string]bool{"next retention check": true, "445": false})
+}
+
+// A consumer that fails on its first record has no assignment between its restarts.
+func TestDiagnoseCrashLoopOnFirstRecord(t *testing.T) {
+	g := Group{}
+	watch(&g, 60, 0, constant(PartitionOffsets{Offsets: offsets(-1, 3, 45, 45)}))
+	g.History, g.Partitions, g.State, g.Members = []Sample{g.Sample()}, nil, "Empty", 0
+
+	findings, _ := g.Diagnose()
+	checkFindings(t, findings, NoCommit)
+	checkText(t, "note", fmt.Sprint(findings), map[string]bool{
+		"42 offsets without a commit, starting at offset 3 of orders-0": true, "first records of orders-0": true,
+		"group skip": false,
+	})
 }

@@ -23,16 +23,11 @@ func (g Group) resetCommand(partitions []PartitionOffsets) string {
 	return shell.Command("troupe group reset", g.Name, flags...)
 }
 
-// withResetOfDeleted advises a reset of the partitions in which consumers would fall back to their
-// reset policy. A share group with a start offset continues at the log start by itself.
+// withResetOfDeleted advises a group without members to reset the partitions in which consumers
+// would fall back to their reset policy. A share group continues at the log start by itself.
 func (g Group) withResetOfDeleted(f Finding, partitions []PartitionOffsets) Finding {
-	invalid := filter(partitions, func(p PartitionOffsets) bool {
-		if p.Committed < 0 {
-			return p.hasLostNeededRecords()
-		}
-		return p.isCommitDeleted() && !g.Share
-	})
-	if invalid == nil {
+	invalid := filter(partitions, PartitionOffsets.isCommitDeleted)
+	if invalid == nil || g.Share || g.Members > 0 {
 		return f
 	}
 
@@ -40,26 +35,25 @@ func (g Group) withResetOfDeleted(f Finding, partitions []PartitionOffsets) Find
 		g.resetCommand(invalid))
 }
 
-// withResetOfUncommitted advises a reset of the partitions that lack an offset to resume from.
-func (g Group) withResetOfUncommitted(f Finding) Finding {
-	if len(g.Uncommitted) == 0 {
+// withResetOfUncommitted is like withResetOfDeleted for partitions without a commit.
+func (g Group) withResetOfUncommitted(f Finding, partitions []PartitionOffsets) Finding {
+	filled := filter(partitions, PartitionOffsets.holdsRecords)
+	if filled == nil || g.Share || g.Members > 0 {
 		return f
 	}
 
-	return f.withEvidence("it has no committed offset for the records in %s", List(g.Uncommitted)).
-		withRemedy("%s   # if it needs these records, before the consumers start, or auto.offset.reset=latest skips them",
-			g.resetCommand(g.Uncommitted))
+	return f.withRemedy("%s   # if it needs these records, before the consumers start, "+
+		"or auto.offset.reset=latest skips them", g.resetCommand(filled))
 }
 
-// withOffsetDeletion advises deleting the offsets of those topics of partitions that the members
-// have left.
-func (g Group) withOffsetDeletion(f Finding, partitions []PartitionOffsets) Finding {
+// leftTopics returns the topics that the group's members no longer consume.
+func (g Group) leftTopics() map[string]bool {
 	if g.Members == 0 || g.isRebalancing() {
-		return f
+		return nil
 	}
 
 	left := map[string]bool{}
-	for _, p := range partitions {
+	for _, p := range g.Partitions {
 		left[p.Topic] = true
 	}
 	for _, p := range g.Partitions {
@@ -67,19 +61,35 @@ func (g Group) withOffsetDeletion(f Finding, partitions []PartitionOffsets) Find
 			delete(left, p.Topic)
 		}
 	}
-	if len(left) == 0 {
+	return left
+}
+
+// withOffsetDeletion advises deleting the offsets of those topics of partitions that the members
+// have left.
+func (g Group) withOffsetDeletion(f Finding, partitions []PartitionOffsets) Finding {
+	left := g.leftTopics()
+	var topics []string
+	for _, p := range partitions {
+		if left[p.Topic] {
+			topics = append(topics, p.Topic)
+		}
+	}
+	if topics == nil {
 		return f
 	}
 
-	topics := strings.Join(slices.Sorted(maps.Keys(left)), ",")
+	list := strings.Join(slices.Compact(topics), ",")
 	return f.withRemedy("%s   # if the group no longer needs these records; it discards the offsets",
-		shell.Command("troupe group offset-delete", g.Name, "--topic="+shell.Quote(topics)))
+		shell.Command("troupe group offset-delete", g.Name, "--topic="+shell.Quote(list)))
 }
 
 func (g Group) describeBeyondEnd(partitions []PartitionOffsets) Finding {
 	p := partitions[0]
-	return fault(CommitBeyondEnd, "the group has committed offsets beyond the log end of %s", List(partitions)).
+	f := fault(CommitBeyondEnd, "the group has committed offsets beyond the log end of %s", List(partitions)).
 		withEvidence("%s has committed offset %d and end offset %d", p, p.Committed, p.End).
-		withEvidence("a consumer that starts there follows auto.offset.reset, or skips all records before that offset").
-		withRemedy("%s   # with the consumers stopped; it repeats the retained records", g.resetCommand(partitions))
+		withEvidence("a consumer that starts there follows auto.offset.reset, or skips all records before that offset")
+	if g.Members > 0 {
+		return f.withRemedy("stop the consumers, and repeat this diagnosis")
+	}
+	return f.withRemedy("%s   # before the consumers start; it repeats the retained records", g.resetCommand(partitions))
 }

@@ -1,116 +1,95 @@
 package diagnosis
 
 import (
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/troupe-mq/troupe/protocol/lag"
 	"github.com/troupe-mq/troupe/protocol/shell"
 )
 
-// recentLoss is the time for which lost records remain a fault. It equals the alert's duration.
-const recentLoss = time.Hour
-
 // Retention is the evidence about the deletion of a partition's uncommitted records.
 type Retention struct {
-	Loss    lag.Loss
-	Deleted int64   // result of lag.Partition.Deleted
+	Deleted int64   // result of lag.Partition.Deleted, or 0 if it is unknown
 	Used    float64 // result of lag.Partition.RetentionUsed
 	Limit   string  // the setting to which Used refers
 }
 
-func (p PartitionOffsets) lost() int64 { return p.Retention.Loss.Offsets + p.Retention.Deleted }
-
-// hasLostNeededRecords is false if the consumers may have started after all lost offsets.
-func (p PartitionOffsets) hasLostNeededRecords() bool {
-	return p.Retention.Loss.Time > 0 || (p.Committed >= 0 && p.Retention.Deleted > 0)
-}
-
-// isAtLoss reports whether the group has not committed since it lost records.
-func (p PartitionOffsets) isAtLoss() bool {
-	loss := p.Retention.Loss
-	return (loss.Offsets > 0 && loss.Committed == p.Committed) || p.Retention.Deleted > 0
-}
-
-// maybeSkipped returns the number of retained offsets before the first commit after a loss.
-func (p PartitionOffsets) maybeSkipped() int64 {
-	loss := p.Retention.Loss
-	return max(loss.ResumedAt-max(loss.CountedTo, p.Start), 0)
-}
-
-// diagnoseRetention reports records that the group has lost or is about to lose.
+// diagnoseRetention reports uncommitted records that have been deleted or soon will be.
 func (g Group) diagnoseRetention() (all []Finding) {
-	if lost := filter(g.Partitions, func(p PartitionOffsets) bool { return p.lost() > 0 }); lost != nil {
-		all = append(all, g.describeLoss(lost))
+	deleted := filter(g.Partitions, func(p PartitionOffsets) bool { return p.Retention.Deleted > 0 })
+	if deleted != nil {
+		all = append(all, g.describeDeleted(deleted))
 	}
 
-	uncertain := filter(g.Partitions, func(p PartitionOffsets) bool { return p.Retention.Loss.Uncertain })
-	if uncertain != nil {
-		all = append(all, note(RecordsDeleted, "the group may have missed uncounted records in %s", List(uncertain)).
-			withEvidence("offsets were deleted that its consumers may not have processed, so LOST is unknown or too low").
-			withRemedy("check the consumers' logs for an offset reset, which can also skip retained records"))
-	}
-
-	atRisk := filter(g.Partitions, func(p PartitionOffsets) bool {
-		return p.Retention.Used >= lag.RetentionWarning && p.Retention.Deleted == 0
+	fetched := filter(slices.Sorted(maps.Keys(g.DeletedFetches)), func(topic string) bool {
+		return g.Time.Sub(g.DeletedFetches[topic]) < lag.AlertDuration
 	})
-	if atRisk == nil {
-		return all
+	if fetched != nil {
+		all = append(all, g.describeDeletedFetches(fetched))
 	}
 
-	p := atRisk[0]
-	return append(all, fault(RecordsAtRisk, "retention will soon delete uncommitted records in %s", List(atRisk)).
-		withEvidence("the backlog of %s has reached %.0f%% of %s", p, 100*p.Retention.Used, p.Retention.Limit).
-		withRemedy("%s   # to gain time", shell.Command("troupe topic alter", p.Topic, "--set "+p.Retention.Limit+"=MORE")))
+	atRisk := filter(g.Partitions, func(p PartitionOffsets) bool { return p.Retention.Used >= lag.RetentionWarning })
+	if atRisk != nil {
+		all = append(all, describeAtRisk(atRisk))
+	}
+	return all
 }
 
-func (g Group) describeLoss(partitions []PartitionOffsets) Finding {
-	var total, latestMS int64
-	for _, p := range partitions {
-		total += p.lost()
-		latestMS = max(latestMS, p.Retention.Loss.Time)
-	}
-
-	f := fault(RecordsDeleted, "records in %s were deleted before the group committed them", List(partitions)).
-		withEvidence("the group has lost %s in total", Count(total, "offset"))
-
-	partitions = filter(partitions, PartitionOffsets.hasLostNeededRecords)
-	if partitions == nil {
-		f.Fault = false
-		return f.withEvidence("it had no committed offset there, so consumers that start at the log end lost nothing")
-	}
-
-	behind := filter(partitions, PartitionOffsets.isAtLoss)
-	if behind == nil {
-		latest := time.UnixMilli(latestMS)
-		f = f.withEvidence("it has resumed since the last loss, at %s", latest.UTC().Format(time.RFC3339))
-		f.Fault = g.Time.Sub(latest) < recentLoss
-	} else if p := behind[0]; p.Committed >= 0 {
-		f = f.withEvidence("%s has committed offset %d and log start offset %d", p, p.Committed, p.Start)
-	}
-
-	// The retention comes before the reset, because it could delete the new offset too.
-	f = g.withOffsetDeletion(f, partitions)
-	if f.Fault {
-		f = f.withRemedy("%s   # raise retention.ms or retention.bytes, whichever applies",
-			shell.Command("troupe topic describe", partitions[0].Topic))
-	}
-	return g.withSkippedBacklog(g.withResetOfDeleted(f, behind), partitions)
-}
-
-// withSkippedBacklog adds the retained records that consumers may have skipped as they resumed.
-// Commits do not reveal whether they read those records.
-func (g Group) withSkippedBacklog(f Finding, partitions []PartitionOffsets) Finding {
-	skipped := filter(partitions, func(p PartitionOffsets) bool { return p.maybeSkipped() > 0 })
-	if skipped == nil {
-		return f
-	}
-
+func (g Group) describeDeleted(partitions []PartitionOffsets) Finding {
 	var total int64
-	for _, p := range skipped {
-		total += p.maybeSkipped()
+	for _, p := range partitions {
+		total += p.Retention.Deleted
 	}
-	return f.withEvidence("with auto.offset.reset=latest, its consumers also skipped up to %s, still readable in %s",
-		Count(total, "offset"), List(skipped)).
-		withRemedy("%s   # with the consumers stopped, if they skipped these records; it repeats the later ones",
-			g.resetCommand(skipped))
+
+	left := g.leftTopics()
+	overtaken := filter(partitions, func(p PartitionOffsets) bool {
+		return p.Retention.Deleted > lag.MaxMarkers && !left[p.Topic]
+	})
+	p := slices.Concat(overtaken, partitions)[0]
+
+	f := note(RecordsDeleted, "offsets in %s were deleted before the group committed them", List(partitions)).
+		withEvidence("the log starts %s after the group's commits", Count(total, "offset")).
+		withEvidence("%s has committed offset %d and log start offset %d", p, p.Committed, p.Start)
+	switch {
+	case overtaken != nil:
+		f.Fault = true
+		if g.Members > 0 {
+			f = f.withEvidence("running consumers may have fetched them already, and would lose them in a restart")
+		}
+
+		// The retention comes before the reset, because it could delete the new offset too.
+		f = f.withRemedy("%s   # raise retention.ms or retention.bytes, whichever applies",
+			shell.Command("troupe topic describe", p.Topic))
+	case left[p.Topic]:
+		f = f.withEvidence("the group's members no longer consume %s", p.Topic)
+	default:
+		f = f.withEvidence("so few offsets may be only transaction markers, which many clients never commit")
+	}
+	return g.withResetOfDeleted(g.withOffsetDeletion(f, partitions), partitions)
+}
+
+// describeDeletedFetches returns no fault, because a fetch names no group.
+func (g Group) describeDeletedFetches(topics []string) Finding {
+	f := note(DeletedFetched, "a consumer, not necessarily of this group, fetched deleted offsets of %s", List(topics))
+	for _, topic := range topics[:min(len(topics), maxListed)] {
+		at := g.DeletedFetches[topic].UTC().Format(time.RFC3339)
+		f = f.withEvidence("the last such fetch of %s was at %s", topic, at)
+	}
+	return f.withRemedy("search the consumers' logs for OFFSET_OUT_OF_RANGE; with auto.offset.reset=latest, " +
+		"that consumer also skipped the retained records")
+}
+
+func describeAtRisk(partitions []PartitionOffsets) Finding {
+	p := partitions[0]
+	f := fault(RecordsAtRisk, "retention will soon delete uncommitted records in %s", List(partitions))
+	if p.Retention.Used < 1 {
+		f = f.withEvidence("the backlog of %s has reached %.0f%% of %s", p, 100*p.Retention.Used, p.Retention.Limit)
+	} else {
+		f = f.withEvidence("the backlog of %s exceeds %s, so the next retention check can delete its first records",
+			p, p.Retention.Limit)
+	}
+	return f.withRemedy("%s   # to gain time",
+		shell.Command("troupe topic alter", p.Topic, "--set "+p.Retention.Limit+"=MORE"))
 }

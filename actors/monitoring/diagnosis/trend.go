@@ -1,6 +1,7 @@
 package diagnosis
 
 import (
+	"slices"
 	"time"
 
 	"github.com/troupe-mq/troupe/actors/monitoring/rate"
@@ -9,8 +10,8 @@ import (
 
 // total is the sum of the offsets of several partitions in one sample.
 type total struct {
-	time                     time.Time
-	committed, position, end int64
+	time           time.Time
+	committed, end int64
 }
 
 // totals sums the partitions' offsets in each sample that contains all of them.
@@ -19,10 +20,9 @@ func totals(samples []Sample, partitions []PartitionOffsets) (all []total) {
 		t := total{time: s.Time}
 		complete := true
 		for _, p := range partitions {
-			o, ok := s.Offsets[p.TopicPartition]
+			o, ok := s.Partitions[p.TopicPartition]
 			complete = complete && ok
 			t.committed += o.Committed
-			t.position += o.position()
 			t.end += o.End
 		}
 		if complete {
@@ -30,6 +30,29 @@ func totals(samples []Sample, partitions []PartitionOffsets) (all []total) {
 		}
 	}
 	return all
+}
+
+// sinceReset returns the latest samples between which only consumption can have moved the committed
+// offsets of the partitions.
+func sinceReset(samples []Sample, partitions []PartitionOffsets) []Sample {
+	for i := len(samples) - 1; i > 0; i-- {
+		for _, p := range partitions {
+			before, wasSampled := samples[i-1].Partitions[p.TopicPartition]
+			after, isSampled := samples[i].Partitions[p.TopicPartition]
+			if wasSampled && isSampled && mayBeReset(before, after) {
+				return samples[i:]
+			}
+		}
+	}
+	return samples
+}
+
+// mayBeReset reports whether the difference of two committed offsets may not have been consumed.
+// An operator's reset requires the members to leave.
+func mayBeReset(before, after PartitionSample) bool {
+	hasAdvanced := after.Committed > before.Committed
+	hasJumped := before.Committed < 0 || after.Skipped || (before.isCommitDeleted() && after.Committed >= before.Start)
+	return after.Committed < before.Committed || after.Member != before.Member || (hasAdvanced && hasJumped)
 }
 
 // commitIndexes returns the indexes of the totals that directly follow a commit.
@@ -41,6 +64,22 @@ func commitIndexes(all []total) (indexes []int) {
 	}
 	return indexes
 }
+
+// mayBeByTool reports whether a sample has a commit that an operator's reset could have written.
+func mayBeByTool(samples []Sample, partitions []PartitionOffsets) bool {
+	return slices.ContainsFunc(samples, func(s Sample) bool {
+		return slices.ContainsFunc(partitions, func(p PartitionOffsets) bool {
+			o, ok := s.Partitions[p.TopicPartition]
+			isNew := ok && o.Committed != samples[0].Partitions[p.TopicPartition].Committed
+			return isNew && o.Member == "" && !o.HasEpoch
+		})
+	})
+}
+
+// ratesUnknown is the evidence of a trend without rates.
+const ratesUnknown = "the rates need more commits or batches"
+
+func lacksRates(f Finding) bool { return slices.Contains(f.Evidence, ratesUnknown) }
 
 // trend holds the rates for some partitions, in offsets per second or rate.Unknown.
 type trend struct {
@@ -60,26 +99,29 @@ func (t trend) plus(u trend) trend {
 // Any other interval would depend on the phase of the commit timer. Each commit occurred at an
 // unknown time between two samples, which gives lower and upper bounds for the production.
 func measureTrend(samples []Sample, partitions []PartitionOffsets) (Code, trend) {
+	samples = sinceReset(samples, partitions)
 	all := totals(samples, partitions)
 	commits := commitIndexes(all)
 	if len(commits) < 2 {
 		return Inconclusive, trend{}
 	}
 
-	var positions, ends rate.Meter
+	var committed rate.Progress
+	var ends rate.Meter
 	for _, sum := range all {
-		positions.Observe(sum.time, sum.position)
+		committed.Observe(sum.time, sum.committed, false)
 		ends.Observe(sum.time, sum.end)
 	}
-	t := trend{partitions: partitions, consumed: positions.PerSecond(), produced: ends.PerSecond()}
+	t := trend{partitions: partitions, consumed: committed.PerSecond(), produced: ends.PerSecond()}
+	if mayBeByTool(samples, partitions) {
+		t.consumed = rate.Unknown
+	}
 
 	first, last := commits[0], commits[len(commits)-1]
-	consumed := all[last].position - all[first].position
+	consumed := all[last].committed - all[first].committed
 	maxProduced := all[last].end - all[first-1].end
 	minProduced := all[last-1].end - all[first].end
 	switch {
-	case consumed <= 0: // the offsets were reset
-		return Inconclusive, trend{}
 	case consumed > maxProduced:
 		return CatchingUp, t
 	case consumed < minProduced:
@@ -101,7 +143,7 @@ func (g Group) describeTrend(code Code, t trend) (f Finding) {
 	}
 
 	if rate.Sum(t.consumed, t.produced) == rate.Unknown {
-		f = f.withEvidence("the rates of %s need more commits or batches", List(t.partitions))
+		f = f.withEvidence("the trend concerns %s", List(t.partitions)).withEvidence(ratesUnknown)
 	} else {
 		f = f.withEvidence("the group commits %.0f offsets/s and producers write %.0f offsets/s in %s",
 			t.consumed, t.produced, List(t.partitions))
@@ -111,18 +153,43 @@ func (g Group) describeTrend(code Code, t trend) (f Finding) {
 	case code == CatchingUp:
 		var lag int64
 		for _, p := range t.partitions {
-			lag += p.Lag
+			lag += p.Lag + p.Retention.Deleted // A consumer that commits below the log start has them.
 		}
 		if left := rate.CatchUpTime(lag, t.consumed, t.produced); left != rate.Unknown {
 			f = f.withEvidence("estimated catch-up time: %s", left)
 		}
 		return f
-	case g.Members < len(g.Partitions):
-		return f.withRemedy("start more consumers: the group has %d for %s",
-			g.Members, Count(len(g.Partitions), "partition"))
+	case len(g.Throttled) > 0:
+		return f // Further consumers can share the same quota.
 	}
-	return f.withRemedy("increase the throughput of each consumer; every partition already has its own").
-		withRemedy("%s   # changes the key-to-partition mapping, and auto.offset.reset=latest "+
-			"can skip the first records of the new partitions",
-			shell.Command("troupe topic add-partitions", t.partitions[0].Topic, "--to N"))
+	return g.withCapacity(f, t.partitions)
+}
+
+// withCapacity compares the members with the lagging partitions, and advises how to add capacity.
+func (g Group) withCapacity(f Finding, lagging []PartitionOffsets) Finding {
+	members := map[string]bool{}
+	for _, p := range lagging {
+		members[p.Member] = true
+	}
+
+	switch {
+	case g.Members == 0:
+		return f.withRemedy("increase the throughput of the consumers")
+	case g.Share:
+		return f.withRemedy("start more consumers, which can share a partition")
+	case len(members) < len(lagging):
+		return f.withRemedy("start more consumers: the group has %d for %s",
+			len(members), Count(len(lagging), "lagging partition"))
+	}
+
+	f = f.withRemedy("increase the throughput of each consumer; no member has several lagging partitions")
+	topic := lagging[0].Topic
+	inTopic := func(p PartitionOffsets) bool { return p.Topic == topic }
+	if n, all := len(filter(lagging, inTopic)), len(filter(g.Partitions, inTopic)); n < all {
+		return f.withEvidence("%d of the %d partitions of %s have this lag", n, all, topic).
+			withRemedy("check whether a few keys receive most records, or these consumers are slower than the rest")
+	}
+	return f.withRemedy("%s   # changes the key-to-partition mapping, and auto.offset.reset=latest "+
+		"can skip the first records of the new partitions",
+		shell.Command("troupe topic add-partitions", topic, "--to N"))
 }

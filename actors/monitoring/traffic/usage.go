@@ -16,8 +16,11 @@ type NodeTopic struct {
 	LastWrite time.Time `json:"LastWrite,omitzero"` // see Activity
 	LastRead  time.Time `json:"LastRead,omitzero"`
 	// LastGrowth is the latest arrival time in the partitions that the node leads; see lag.Arrivals.
-	LastGrowth time.Time     `json:"LastGrowth,omitzero"`
-	Replicas   []ReplicaSize `json:"Replicas,omitempty"`
+	LastGrowth time.Time `json:"LastGrowth,omitzero"`
+	// LastFetchOfDeleted is the latest fetch below a log start since the local replicas started.
+	LastFetchOfDeleted time.Time `json:"LastFetchOfDeleted,omitzero"`
+
+	Replicas []ReplicaSize `json:"Replicas,omitempty"`
 	// Rates holds the known offsets per second of the partitions that the node leads.
 	Rates map[int32]float64 `json:"Rates,omitempty"`
 	// Unwritten lists the partitions that the node leads and whose end offset is 0.
@@ -48,6 +51,8 @@ type TopicUsage struct {
 	IsUnread bool      `json:"IsUnread,omitempty"`
 	// LastGrowth is an upper bound of an unknown LastWrite. It is zero without any record.
 	LastGrowth time.Time `json:"LastGrowth,omitzero"`
+	// LastFetchOfDeleted is the latest fetch below a log start that a node knows, or zero.
+	LastFetchOfDeleted time.Time `json:"LastFetchOfDeleted,omitzero"`
 
 	Rates map[int32]float64 `json:"Rates,omitempty"` // see PartitionRate
 }
@@ -72,6 +77,7 @@ func mergeTopic(name string, partitions int, reports []NodeTopic, isComplete boo
 		usage.LastWrite = latest(usage.LastWrite, t.LastWrite)
 		usage.LastRead = latest(usage.LastRead, t.LastRead)
 		usage.LastGrowth = latest(usage.LastGrowth, t.LastGrowth)
+		usage.LastFetchOfDeleted = latest(usage.LastFetchOfDeleted, t.LastFetchOfDeleted)
 		maps.Copy(usage.Rates, t.Rates)
 
 		for _, p := range t.Unwritten {

@@ -12,6 +12,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/client/adminclient"
 	"github.com/troupe-mq/troupe/actors/monitoring/diagnosis"
 	"github.com/troupe-mq/troupe/actors/monitoring/traffic"
+	"github.com/troupe-mq/troupe/protocol/lag"
 )
 
 // clientsView is the template data for one page of the traffic ranking.
@@ -165,9 +166,9 @@ func (c *Console) loadAffectedGroups(
 		err = fmt.Errorf("the search omitted %s", pluralize(view.GroupsNotSearched, "group"))
 	}
 
-	dependents := diagnosis.Dependents{Unread: map[string]int64{}, IsLimited: view.mayHideGroups}
+	dependents := diagnosis.Dependents{Unread: map[string]lag.Total{}, IsLimited: view.mayHideGroups}
 	for _, g := range view.Groups {
-		dependents.AddUnread(g.Name, g.Lag)
+		dependents.Unread[g.Name] = g.Sum
 	}
 	return dependents, err
 }

@@ -8,7 +8,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/troupe-mq/troupe/actors/client/adminclient"
 	"github.com/troupe-mq/troupe/actors/client/evidence"
 	"github.com/troupe-mq/troupe/actors/monitoring/clusterhealth"
 	"github.com/troupe-mq/troupe/actors/monitoring/diagnosis"
@@ -24,9 +23,7 @@ func (c *Console) diagnoseGroup(
 		return nil, err
 	}
 
-	observed := evidence.NewGroup(&g.Group)
-	observed.Partitions = evidence.GroupPartitions(&g.Group)
-	evidence.SetLag(observed.Partitions, g.Partitions)
+	observed := evidence.NewGroup(&g.Group, g.Partitions)
 	for _, p := range observed.Partitions {
 		if err := client.permissions.Topic(p.Topic).require(authz.Describe); err != nil {
 			return nil, err
@@ -35,14 +32,9 @@ func (c *Console) diagnoseGroup(
 	if err := evidence.LoadPermittedOffsets(ctx, client.Raw, observed.Partitions, client.permissions.canRead); err != nil {
 		return nil, err
 	}
-
-	var err error
-	if observed.Uncommitted, err = evidence.LoadUncommitted(ctx, client.Raw, &g.Group); err != nil {
-		return nil, err
-	}
+	evidence.LoadTraffic(ctx, client.Client, &g.Group, &observed)
 
 	// The problems name other groups, so they require permission to see the cluster status.
-	observed.Share = g.Type == adminclient.ShareGroup
 	if observed.Share && c.authorizeClusterSection(r) == nil {
 		clusterhealth.AddDeadLetterEvidence(&observed, c.options.Node.Health(ctx).Problems)
 	}
@@ -52,10 +44,10 @@ func (c *Console) diagnoseGroup(
 	return slices.DeleteFunc(findings, func(f diagnosis.Finding) bool { return f.Code == diagnosis.Inconclusive }), nil
 }
 
-// Limits of a groupSampleCache, which uses at most about 2 MiB.
+// Limits of a groupSampleCache, which uses at most about 4 MiB.
 const (
-	groupSampleRetention   = 2 * diagnosis.Window
-	minGroupSampleInterval = 2 * time.Second
+	groupSampleRetention   = diagnosis.MaxHistory
+	minGroupSampleInterval = 4 * time.Second
 	maxSampledGroups       = 32
 	maxSampledOffsets      = 20_000
 )
@@ -75,12 +67,12 @@ func (c *groupSampleCache) add(key groupViewer, s diagnosis.Sample) []diagnosis.
 	defer c.mu.Unlock()
 
 	retained := map[groupViewer][]diagnosis.Sample{}
-	offsets := len(s.Offsets)
+	offsets := len(s.Partitions)
 	for k, samples := range c.samples {
 		for _, old := range samples {
 			if s.Time.Sub(old.Time) <= groupSampleRetention {
 				retained[k] = append(retained[k], old)
-				offsets += len(old.Offsets)
+				offsets += len(old.Partitions)
 			}
 		}
 	}

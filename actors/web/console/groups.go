@@ -20,6 +20,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/monitoring/lagtrend"
 	"github.com/troupe-mq/troupe/actors/security/authz"
 	"github.com/troupe-mq/troupe/protocol"
+	"github.com/troupe-mq/troupe/protocol/lag"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
@@ -34,8 +35,9 @@ type groupsView struct {
 type group struct {
 	adminclient.Group
 	MemberCount int
-	Lag         int64 // total offset lag, or -1 if unknown
-	Lost        int64 // total lost offsets, or -1 if unknown
+	Lag         int64     // total offset lag, or -1 if unknown
+	Deleted     int64     // total deleted offsets, or -1 if unknown
+	Sum         lag.Total // source of Lag and Deleted
 	Partitions  []adminclient.PartitionLag
 	Trend       lagtrend.Series // history of Lag
 }
@@ -43,7 +45,7 @@ type group struct {
 // newGroup returns a group with unknown lag. The listing provides its state and type if it cannot
 // be described.
 func newGroup(listed kadm.ListedGroup) *group {
-	g := &group{Lag: -1, Lost: -1}
+	g := &group{Lag: -1, Deleted: -1}
 	g.Name = listed.Group
 	g.State = listed.State
 	g.Type = listed.ProtocolType
@@ -61,6 +63,27 @@ var errHiddenGroupTopics = httpError{
 // IsForbidden reports whether the user may list the group, but not describe it.
 func (g *group) IsForbidden() bool { return httpStatusOf(g.Err) == http.StatusForbidden }
 
+// FormatLag returns the total offset lag, with the offsets that it omits.
+func (g *group) FormatLag() string {
+	switch {
+	case g.Lag < 0:
+		return "–"
+	case g.Sum.WithoutCommit > 0:
+		return formatCount(g.Lag) + " + " + formatCount(g.Sum.WithoutCommit) + " without a commit"
+	}
+	return formatCount(g.Lag)
+}
+
+// setPartitions sets the partitions of a loaded group, unless they exceed the memory limit.
+func (g *group) setPartitions(client *userClient, bounds adminclient.Bounds) error {
+	partitions := g.Lags(bounds)
+	if err := client.ReserveUnlisted(partitions); err != nil {
+		return err
+	}
+	g.Partitions = partitions
+	return nil
+}
+
 func descriptions(all []*group) []*adminclient.Group {
 	described := make([]*adminclient.Group, len(all))
 	for i, g := range all {
@@ -74,7 +97,7 @@ func descriptions(all []*group) []*adminclient.Group {
 func loadGroups(ctx context.Context, client *userClient, all ...*group) error {
 	described := descriptions(all)
 	client.DescribeAnyGroups(ctx, described...)
-	err := client.LoadCommittedAndLosses(ctx, described...)
+	err := client.LoadCommittedAndSkips(ctx, described...)
 
 	for _, g := range all {
 		g.MemberCount = len(g.Members)
@@ -205,7 +228,9 @@ func loadBounds(ctx context.Context, client *userClient, all []*group) error {
 	topics := client.permissions.filterTopics(authz.Describe, adminclient.Topics(descriptions(all)...))
 	bounds, err := client.ListAvailableBounds(ctx, topics...)
 	for _, g := range all {
-		g.Partitions = g.Lags(bounds.Lookup)
+		if err := g.setPartitions(client, bounds); err != nil {
+			return err
+		}
 	}
 	return ignorePartialFailure(err, min(len(bounds.Starts), len(bounds.Ends)))
 }
@@ -217,7 +242,7 @@ func (c *Console) loadOffsetLag(ctx context.Context, client *userClient, all ...
 	return err
 }
 
-// sumOffsetLag sets each group's Lag and Lost from its Partitions.
+// sumOffsetLag sets each group's totals from its Partitions.
 func (c *Console) sumOffsetLag(ctx context.Context, client *userClient, all []*group) {
 	ctx, cancel := context.WithTimeout(ctx, clientRetryTimeout)
 	defer cancel()
@@ -230,9 +255,8 @@ func (c *Console) sumOffsetLag(ctx context.Context, client *userClient, all []*g
 	// A user who may not read the topics sees an upper bound. The group page reports errors.
 	_ = c.resolveLag(ctx, client, false, lags...)
 	for _, g := range all {
-		if total, ok := adminclient.CompleteLag(g.Partitions); ok {
-			g.Lag = total
-			g.Lost = adminclient.TotalLost(g.Partitions)
+		if g.Sum = adminclient.TotalLag(g.Partitions); g.Sum.IsKnown() {
+			g.Lag, g.Deleted = g.Sum.Lag, g.Sum.Deleted
 		}
 	}
 }
@@ -291,14 +315,16 @@ func (c *Console) loadLagHistory(ctx context.Context, all []*group) {
 	}
 }
 
-// lagPartitions returns the partitions that contribute to the group's lag, or nil if any
-// partition's lag is unknown.
+// lagPartitions returns the partitions that contribute to the group's lag, or nil if it is unknown.
 func (g *group) lagPartitions() (all []string) {
+	if g.Lag < 0 {
+		return nil
+	}
+
 	for _, p := range g.Partitions {
-		if p.Lag.OffsetLag() < 0 {
-			return nil
+		if p.Committed >= 0 {
+			all = append(all, p.Topic+"-"+strconv.Itoa(int(p.Partition)))
 		}
-		all = append(all, p.Topic+"-"+strconv.Itoa(int(p.Partition)))
 	}
 	return all
 }

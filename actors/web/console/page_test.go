@@ -93,7 +93,7 @@ func TestResetPreviewCells(t *testing.T) {
 
 func TestUndescribedGroupHasUnknownMembers(t *testing.T) {
 	for _, describeErr := range []error{nil, errNoGroup} {
-		g := &group{Group: adminclient.Group{Err: describeErr}, Lag: -1, Lost: -1}
+		g := &group{Group: adminclient.Group{Err: describeErr}, Lag: -1, Deleted: -1}
 		detail := &groupView{group: g, Rows: make([]adminclient.PartitionLag, 1)}
 		for _, c := range []struct {
 			template  string

@@ -44,7 +44,9 @@ func (c *Console) loadTopicGroups(
 	omitted, loadErr := summarizeGroups(ctx, client, all, func(batch []*group) error {
 		for _, g := range batch {
 			g.retainTopic(v.Name)
-			g.Partitions = g.Lags(bounds.Lookup)
+			if err := g.setPartitions(client, bounds); err != nil {
+				return err
+			}
 			usesTopic[g] = g.CommittedErr == nil && len(g.Partitions) > 0 && cutoffs.Affects(&g.Group, v.Name)
 		}
 		c.sumOffsetLag(searchCtx, client, batch)

@@ -11,17 +11,19 @@ import (
 	"github.com/troupe-mq/troupe/protocol/coordination/group/topology"
 )
 
-// Positions is like Stats, but marks the assigned partitions, and also lists the partitions that a
-// group consumes without a committed offset. They follow the committed offsets and have offset -1.
-// All partitions of a share group have that offset, because share coordinators store its offsets.
+// Positions is like Stats, but marks the topics that the members have left, and also lists the
+// assigned partitions without a committed offset. They follow the committed offsets and have offset
+// -1, like all partitions of a share group, whose offsets the share coordinators store.
 func (c *Coordinator) Positions(topics offsets.TopicLookup, topicName member.TopicNameLookup) []offsets.GroupStats {
 	all := c.Stats(topics)
 	for i := range all {
 		g := &all[i]
 		committed := len(g.Offsets)
-		added := map[offsets.PartitionOffset]int{} // indexes in g.Offsets
+		added := map[offsets.PartitionOffset]bool{}
+		assignedTopics := map[string]bool{}
 
 		c.forEachConsumed(g, topicName, func(assigned bool, topic string, partitions ...int32) {
+			assignedTopics[topic] = assignedTopics[topic] || assigned
 			_, count := topics(topic)
 			for _, index := range partitions {
 				if index < 0 || int(index) >= count {
@@ -29,20 +31,28 @@ func (c *Coordinator) Positions(topics offsets.TopicLookup, topicName member.Top
 				}
 
 				p := offsets.PartitionOffset{Topic: topic, Partition: index, Offset: -1}
-				at, listed := slices.BinarySearchFunc(g.Offsets[:committed], p, offsets.ComparePartitions)
-				if !listed {
-					at, listed = added[p]
-				}
-				if !listed {
-					at = len(g.Offsets)
-					added[p] = at
+				_, listed := slices.BinarySearchFunc(g.Offsets[:committed], p, offsets.ComparePartitions)
+				if !listed && !added[p] {
+					added[p] = true
 					g.Offsets = append(g.Offsets, p)
 				}
-				g.Offsets[at].Assigned = g.Offsets[at].Assigned || assigned
 			}
 		})
+
+		if g.Members > 0 {
+			c.markLeftTopics(g, assignedTopics)
+		}
 	}
 	return all
+}
+
+// markLeftTopics sets the Left fields of a group with members. It prefers the subscriptions,
+// because a rebalance can revoke all assignments. That of a share group does not.
+func (c *Coordinator) markLeftTopics(g *offsets.GroupStats, assignedTopics map[string]bool) {
+	isSubscribed := c.IsSubscribed(g.Group)
+	for i, p := range g.Offsets {
+		g.Offsets[i].Left = !assignedTopics[p.Topic] && (g.Kind == offsets.Share || !isSubscribed(p.Topic))
+	}
 }
 
 // forEachConsumed visits a group's assigned partitions and a share group's initialized partitions.

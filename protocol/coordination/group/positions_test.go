@@ -14,14 +14,14 @@ func TestPositionsIncludeStreamsSourcesThatExist(t *testing.T) {
 	for count, want := range []bool{false, false, true} {
 		s.partitionCounts["in"] = count
 		got := s.coordinator.Positions(s.lookupTopic, topicNameFromID)[0].Offsets
-		if slices.Contains(got, offsets.PartitionOffset{Topic: "in", Partition: 1, Offset: -1, Assigned: true}) != want {
+		if slices.Contains(got, offsets.PartitionOffset{Topic: "in", Partition: 1, Offset: -1}) != want {
 			t.Errorf("with %d partitions: got %v, want partition 1 listed = %t", count, got, want)
 		}
 	}
 }
 
-// A partition that the members have left must not renew the alert for its losses.
-func TestPositionsMarkOnlyAssignedPartitions(t *testing.T) {
+// A topic that the members have left must not raise the alert for deleted offsets.
+func TestPositionsMarkLeftTopics(t *testing.T) {
 	s := newScript()
 	s.partitionCounts["in"], s.partitionCounts["old"] = 2, 1
 	s.streamsHeartbeat(t, newStreamsJoinRequest("a"), 0)
@@ -33,7 +33,7 @@ func TestPositionsMarkOnlyAssignedPartitions(t *testing.T) {
 	}
 
 	got := s.coordinator.Positions(s.lookupTopic, topicNameFromID)[0].Offsets[:2]
-	want := []offsets.PartitionOffset{{Topic: "in", Offset: 5, Assigned: true}, {Topic: "old", Offset: 5}}
+	want := []offsets.PartitionOffset{{Topic: "in", Offset: 5}, {Topic: "old", Offset: 5, Left: true}}
 	if !slices.Equal(got, want) {
 		t.Errorf("got %+v, want %+v", got, want)
 	}

@@ -44,33 +44,22 @@ type PartitionLag struct {
 	Partition   int32
 	Unread      bool          // the first pending record has not been read
 	Uncommitted bool          // the group has no committed offset
-	Records     int64         // offset lag
-	TimeLag     time.Duration // lag.Unknown if Unread is set
-	// Overdue is the time since the log of an Uncommitted partition was first seen to grow, or 0.
-	Overdue time.Duration
+	Records     int64         // offset lag, or lag.Unknown
+	TimeLag     time.Duration // lag.Unknown if Unread is set or Records is unknown
+	Deleted     int64         // result of lag.Partition.Deleted
+	// LastOvertaken is the latest sample in which more than lag.MaxMarkers offsets were deleted in a
+	// topic that the group had not left, or zero.
+	LastOvertaken time.Time
 	// RetentionUsed is the result of lag.Partition.RetentionUsed.
 	RetentionUsed float64
-	lag.LossTracker
+	// Unlisted is the number of the topic's partitions that hold records but are neither committed
+	// nor assigned. Only the first committed partition of a topic has it.
+	Unlisted int32
 
-	raftGroup storage.RaftGroupID // distinguishes a recreated topic
-	measured  time.Time
-	growth    *logGrowth // nil unless Uncommitted
-}
-
-// logGrowth records the first append after a group was seen without a committed offset. It is
-// immutable.
-type logGrowth struct {
-	initialEnd int64
-	at         time.Time // zero until the log has grown
-}
-
-// ConfirmedTimeLag returns the part of the time lag that applies under every offset reset policy,
-// or lag.Unknown. A consumer that starts at the log end commits nothing until a record arrives.
-func (l *PartitionLag) ConfirmedTimeLag() time.Duration {
-	if l.Uncommitted {
-		return min(l.TimeLag, l.Overdue)
-	}
-	return l.TimeLag
+	isOvertaken bool                // the latest sample set LastOvertaken
+	start       int64               // log start offset
+	raftGroup   storage.RaftGroupID // distinguishes a recreated topic
+	measured    time.Time
 }
 
 func comparePartitionLags(a, b PartitionLag) int {
@@ -80,7 +69,7 @@ func comparePartitionLags(a, b PartitionLag) int {
 // update replaces the previous measurement, if any. If the first pending record was not read, it
 // retains the time lag and its measurement time.
 func (l *PartitionLag) update(p lag.Partition, now time.Time) {
-	l.Records = p.OffsetLag()
+	l.Records, l.Deleted, l.Uncommitted = p.OffsetLag(), p.Deleted(), p.Committed < 0
 
 	unread := p.NeedsSearch(true)
 	retainsTimeLag := unread && !l.measured.IsZero()
@@ -89,19 +78,6 @@ func (l *PartitionLag) update(p lag.Partition, now time.Time) {
 		l.RetentionUsed, _ = p.RetentionUsed(now)
 		l.Unread = unread
 		l.measured = now
-	}
-
-	l.Uncommitted = p.Committed < 0
-	switch {
-	case !l.Uncommitted:
-		l.growth = nil
-		l.Overdue = 0
-	case l.growth == nil:
-		l.growth = &logGrowth{initialEnd: p.End}
-	case !l.growth.at.IsZero():
-		l.Overdue = now.Sub(l.growth.at)
-	case p.End > l.growth.initialEnd:
-		l.growth = &logGrowth{initialEnd: l.growth.initialEnd, at: now}
 	}
 }
 
@@ -203,15 +179,14 @@ func (o *Observer) publishGroups(ctx context.Context, led []int32, listings []gr
 			before := previous.find(l.partition, listed.Group)
 			var changes retentionChanges
 			g, measured := positions.updateGroup(before, listed, now, &changes)
-			changes.log(o.nodeCtx.Log, g.Group)
-			o.saveLosses(l.partition, g.Group, changes.unsaved)
+			changes.log(o.nodeCtx.Log, &g)
 
 			if n := omitted[g.Group]; n > 0 {
 				g.Partitions = n
 				g.measured = cmp.Or(before.measured, now)
 				measured = false
 			}
-			if measured && len(g.Lags) > 0 {
+			if measured && slices.ContainsFunc(g.Lags, func(l PartitionLag) bool { return !l.Uncommitted }) {
 				lags = append(lags, history.GroupLag{Group: protocol.SanitizeLabel(g.Group), Lag: o.recordLag(&g)})
 			}
 			groups[i] = g
@@ -229,7 +204,8 @@ func (o *Observer) publishGroups(ctx context.Context, led []int32, listings []gr
 type measuredPositions struct {
 	image                   *metadata.Image
 	consumerEnds, shareEnds map[logPosition]logEnd
-	completed               map[groupPartition]int64 // see loadShareOffsets
+	completed               map[groupPartition]int64  // see loadShareOffsets
+	nonEmpty                map[string]map[int32]bool // see findNonEmpty
 }
 
 // measurePositions queries the positions of the listed groups. It reorders their offsets and sets
@@ -264,7 +240,8 @@ func (o *Observer) measurePositions(ctx context.Context, listings []groupListing
 		func() {
 			m.completed = o.loadShareOffsets(ctx, shares)
 			m.shareEnds = logEnds(shares)
-		})
+		},
+		func() { m.nonEmpty = o.findNonEmpty(ctx, m.image, consumers) })
 	return m
 }
 
@@ -276,27 +253,24 @@ func rotate[T any](s []T, n uint64) {
 	slices.Reverse(s)
 }
 
-// sampleOf returns a group's position in p without its time, and whether it was measured.
-func (m *measuredPositions) sampleOf(
-	g *offsets.GroupStats, p *metadata.Partition, committed offsets.PartitionOffset,
-) (s lag.LossSample, measured bool) {
-	at := logPosition{RaftGroup: p.RaftGroup, Offset: committed.Offset}
-	end := m.consumerEnds[at]
-	s = lag.LossSample{Partition: end.lagAt(at.Offset), Assigned: committed.Assigned, Share: g.Kind == offsets.Share}
-	measured = end.Known
+// position returns a group's position in p, and whether it was measured.
+func (m *measuredPositions) position(
+	g *offsets.GroupStats, p *metadata.Partition, committed int64,
+) (position lag.Partition, measured bool) {
+	at := logPosition{RaftGroup: p.RaftGroup, Offset: committed}
+	position, measured = m.consumerEnds[at].lagAt(committed), m.consumerEnds[at].Known
 
-	if s.Share {
+	if g.Kind == offsets.Share {
 		completed, loaded := m.completed[groupPartition{group: g.Group, topic: p.Topic, partition: p.Index}]
-		s.Partition = m.shareEnds[at].lagAt(at.Offset)
-		s.Completed = completed
-		measured = loaded && m.shareEnds[at].Known
+		position, measured = m.shareEnds[at].lagAt(committed), loaded && m.shareEnds[at].Known
+		position.Completed = completed
 	}
 
-	s.Loss = committed.Loss
-	if p.IsRecreated() {
-		s.InitialStart = p.InitialLogStart
+	// The gap before the first offset of a recreated partition is not a number of records.
+	if p.IsRecreated() && committed >= 0 && committed < p.InitialLogStart {
+		position.Committed, position.Completed = p.InitialLogStart, 0
 	}
-	return s, measured
+	return position, measured
 }
 
 // updateGroup returns a group's next sample, and whether all offset lags in it are new. A partition
@@ -327,14 +301,9 @@ func (m *measuredPositions) updateGroup(
 			l = previous.Lags[i]
 		}
 
-		sample, measured := m.sampleOf(&s, p, committed)
+		position, measured := m.position(&s, p, committed.Offset)
 		if measured {
-			sample.Time = now
-			changes.update(&l, sample)
-			if l.Loss != committed.Loss {
-				committed.Loss = l.Loss
-				changes.unsaved = append(changes.unsaved, committed)
-			}
+			changes.update(&l, position, committed.Left, now)
 		}
 		if measured || retained {
 			g.Lags = append(g.Lags, l)
@@ -347,5 +316,6 @@ func (m *measuredPositions) updateGroup(
 	}
 
 	slices.SortFunc(g.Lags, comparePartitionLags)
+	countUnlisted(g.Lags, m.nonEmpty)
 	return g, allMeasured
 }

@@ -153,6 +153,9 @@ func (c *LeaderClient) localLogEnds(
 
 // describePosition returns the result of logEndFor with its Backlog.
 func (c *LeaderClient) describePosition(ctx context.Context, v *replica.View, offset int64) logEnd {
+	// A peer of the previous release measures a missing commit from the log start.
+	offset = max(offset, 0)
+
 	e := c.timestamps.logEndFor(ctx, v, logPosition{RaftGroup: v.RaftGroup, Offset: offset})
 	l := e.lagAt(offset)
 	if l.OffsetLag() <= 0 {

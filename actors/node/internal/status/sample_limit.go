@@ -8,7 +8,7 @@ import (
 )
 
 // partitionLagBytes is the size of a PartitionLag.
-const partitionLagBytes = 184
+const partitionLagBytes = 136
 
 // limitSample removes the offsets of the listed groups whose lags do not fit in maxBytes, and
 // returns their partition counts by group. Zero means no limit.

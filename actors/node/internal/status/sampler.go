@@ -56,16 +56,18 @@ func (l *latest[T]) load(now time.Time) (value T, recent bool) {
 }
 
 // RunSampler takes a sample at every multiple of history.Interval, from the time the node is ready
-// until it stops. It runs without any observer too, because it detects lost records.
+// until it stops. It runs without any observer too, because it logs deleted offsets.
 // The metrics and the console's history share each sample.
 func (o *Observer) RunSampler() {
 	if o.nodeCtx.Wait(actors.Forever, o.Ready, o.nodeCtx.Stopping) != 0 {
 		return
 	}
 
+	var fetches fetchCounts
 	for due := o.nodeCtx.Now(); !o.nodeCtx.Stopped(); {
 		reading := o.historyReading()
 		reading.Lags = o.takeSample(o.nodeCtx.Context)
+		fetches = o.logFetchesOfDeleted(fetches)
 
 		if now := reading.At; !now.Before(due) {
 			// Round discards the monotonic clock, which due needs if the wall clock is stepped.

@@ -185,23 +185,49 @@ func TestPartitionLagUpdate(t *testing.T) {
 	found, none := lag.Next{Outcome: lag.Found}, lag.Next{Outcome: lag.NoRecord}
 	var l PartitionLag
 	for hour, step := range []struct {
-		name               string
-		input              lag.Partition
-		timeLag, confirmed time.Duration
+		name    string
+		input   lag.Partition
+		timeLag time.Duration
 	}{
-		{"never read", lag.Partition{Committed: -1, End: 5}, lag.Unknown, lag.Unknown},
-		{"started at the end", lag.Partition{Committed: -1, End: 5, Next: found}, time.Hour, 0},
-		{"idle log", lag.Partition{Committed: -1, End: 5, Next: found}, 2 * time.Hour, 0},
-		{"first append", lag.Partition{Committed: -1, End: 6, Next: found}, 3 * time.Hour, 0},
-		{"still no commit", lag.Partition{Committed: -1, End: 7, Next: found}, 4 * time.Hour, time.Hour},
-		{"committed", lag.Partition{Committed: 1, End: 7, Next: found}, 5 * time.Hour, 5 * time.Hour},
-		{"read timed out", lag.Partition{Committed: 2, End: 7}, 5 * time.Hour, 5 * time.Hour},
-		{"only a transaction marker remains", lag.Partition{Committed: 6, End: 7, Next: none}, 0, 0},
+		{"never read", lag.Partition{End: 5}, lag.Unknown},
+		{"no commit", lag.Partition{Committed: -1, End: 5, Next: found}, lag.Unknown},
+		{"committed", lag.Partition{Committed: 1, End: 7, Next: found}, 2 * time.Hour},
+		{"read timed out", lag.Partition{Committed: 2, End: 7}, 2 * time.Hour},
+		{"only a transaction marker remains", lag.Partition{Committed: 6, End: 7, Next: none}, 0},
 	} {
 		l.update(step.input, time.Unix(int64(hour)*3600, 0))
-		if l.TimeLag != step.timeLag || l.ConfirmedTimeLag() != step.confirmed || l.Unread != (hour == 0) {
-			t.Errorf("%s: got %+v, want time lag %s, of which %s is confirmed",
-				step.name, l, step.timeLag, step.confirmed)
+		if l.TimeLag != step.timeLag || l.Unread != (hour == 0) {
+			t.Errorf("%s: got %+v, want time lag %s", step.name, l, step.timeLag)
+		}
+	}
+}
+
+func TestOvertakenGroupIsReportedOnce(t *testing.T) {
+	type sample struct{ committed, start int64 }
+	for name, tc := range map[string]struct {
+		samples []sample
+		hasLeft bool
+		events  int
+		last    int64 // the second of LastOvertaken, or 0
+	}{
+		"stopped":               {[]sample{{5, 0}, {5, 50}, {5, 50}, {5, 90}}, false, 1, 4},
+		"resumed":               {[]sample{{5, 50}, {5, 50}, {60, 50}}, false, 1, 2},
+		"running":               {[]sample{{5, 50}, {10, 100}, {15, 150}}, false, 1, 3},
+		"left topic":            {[]sample{{5, 50}, {5, 50}}, true, 0, 0},
+		"trailing markers":      {[]sample{{5, 5 + lag.MaxMarkers}, {5, 5 + lag.MaxMarkers}}, false, 0, 0},
+		"no commit":             {[]sample{{-1, 0}, {-1, 50}, {-1, 90}}, false, 0, 0},
+		"trims behind a commit": {[]sample{{0, 100}, {100, 200}, {200, 300}}, false, 0, 0},
+	} {
+		var l PartitionLag
+		events := 0
+		for i, s := range tc.samples {
+			var changes retentionChanges
+			p := lag.Partition{Committed: s.committed, Start: s.start, End: 1000}
+			changes.update(&l, p, tc.hasLeft, time.Unix(int64(i+1), 0))
+			events += len(changes.overtaken)
+		}
+		if last := max(l.LastOvertaken.Unix(), 0); events != tc.events || last != tc.last {
+			t.Errorf("%s: got %d events and second %d, want %d and %d", name, events, last, tc.events, tc.last)
 		}
 	}
 }

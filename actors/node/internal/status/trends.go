@@ -12,13 +12,15 @@ import (
 // trendsRPC returns the lag history of groups coordinated by the receiver.
 var trendsRPC = rpc.Method[[]lagtrend.Group, []lagtrend.Series]{Name: "trends"}
 
-// recordLag adds the total offset lag of a completely measured group to its history, and returns
-// it.
+// recordLag adds the offset lag of a completely measured group's committed partitions to its
+// history, and returns it.
 func (o *Observer) recordLag(g *GroupStats) (total int64) {
 	partitions := make([]string, 0, len(g.Lags))
 	for _, l := range g.Lags {
-		total += l.Records
-		partitions = append(partitions, l.Topic+"-"+strconv.Itoa(int(l.Partition)))
+		if !l.Uncommitted {
+			total += l.Records
+			partitions = append(partitions, l.Topic+"-"+strconv.Itoa(int(l.Partition)))
+		}
 	}
 	o.trends.Add(lagtrend.NewGroup(g.Group, partitions), o.nodeCtx.Now(), total)
 	return total

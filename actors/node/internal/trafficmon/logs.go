@@ -55,6 +55,9 @@ func (m *Monitor) topicUsage(
 		if at := m.options.LastGrowth(ref.View()); at.After(usage.LastGrowth) {
 			usage.LastGrowth = at
 		}
+		if _, at := ref.FetchesOfDeleted(); at.After(usage.LastFetchOfDeleted) {
+			usage.LastFetchOfDeleted = at
+		}
 		if ref.View().Role == replica.Leader {
 			m.addLeader(usage, p.Index, ref)
 		}

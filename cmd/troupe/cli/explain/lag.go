@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -24,7 +25,7 @@ const (
 )
 
 func lagCommand(t *cli.Tool, status StatusSource) *cobra.Command {
-	var watch time.Duration
+	var watch watchOptions
 	run := runWithSurvey(t, status,
 		func(ctx context.Context, s *cli.Session, survey *clusterSurvey, name string) (*Explanation, error) {
 			return explainLag(ctx, s, survey, name, watch)
@@ -35,24 +36,30 @@ func lagCommand(t *cli.Tool, status StatusSource) *cobra.Command {
 		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: groups.CompleteGroups(t),
 		RunE: func(c *cobra.Command, args []string) error {
-			t.Timeout += max(watch, 0) // sampling does not count toward --timeout
+			watch.mayEndEarly = !c.Flags().Changed("watch")
+			t.Timeout += max(watch.duration, 0) // sampling does not count toward --timeout
 			return run(c, args)
 		},
 	}
 
-	c.Flags().DurationVar(&watch, "watch", 20*time.Second,
-		"maximum sampling duration; sampling ends as soon as the evidence is sufficient")
+	c.Flags().DurationVar(&watch.duration, "watch", 30*time.Second,
+		"sampling duration; without this flag, sampling ends as soon as the evidence is sufficient")
 	return c
 }
 
-// explainLag samples a group until the diagnosis is final or watch has elapsed.
+type watchOptions struct {
+	duration    time.Duration
+	mayEndEarly bool // if the diagnosis is final
+}
+
+// explainLag samples a group and diagnoses it.
 func explainLag(
-	ctx context.Context, s *cli.Session, survey *clusterSurvey, name string, watch time.Duration,
+	ctx context.Context, s *cli.Session, survey *clusterSurvey, name string, watch watchOptions,
 ) (*Explanation, error) {
 	var history []diagnosis.Sample
 	reloaded := false
-	for deadline := time.Now().Add(watch); ; {
-		g, lags, err := sampleGroup(ctx, s, name)
+	for deadline := time.Now().Add(watch.duration); ; {
+		d, g, lags, err := sampleGroup(ctx, s, name)
 		if err != nil {
 			return explainUnavailableGroup(ctx, survey, name, err)
 		}
@@ -66,23 +73,22 @@ func explainLag(
 		}
 		survey.addReportedCauses(&g)
 
-		// Reading a backlog is expensive, and affects the diagnosis only after a full window.
-		_, final := g.Diagnose()
-		expired := !g.Time.Before(deadline)
-		if final || expired || hasFullWindow {
+		isDone := !g.Time.Before(deadline)
+		if !isDone && watch.mayEndEarly {
+			_, isDone = g.Diagnose()
+		}
+		if isDone {
+			// Reading a backlog and the traffic is expensive, so only the last sample has them.
 			groups.ResolveLag(ctx, s, true, lags)
 			evidence.SetLag(g.Partitions, lags)
-			if findings, final := g.Diagnose(); final || expired {
-				summary := summarizeLag(lags)
-				if len(g.Uncommitted) > 0 {
-					summary += "; this omits " + diagnosis.List(g.Uncommitted) + ", without a commit"
-				}
-				return &Explanation{Subject: name, Summary: summary, Causes: findings}, nil
-			}
+			evidence.LoadTraffic(ctx, s.Admin, d, &g)
+
+			findings, _ := g.Diagnose()
+			return &Explanation{Subject: name, Summary: summarizeLag(lags), Causes: findings}, nil
 		}
 
 		if history == nil {
-			s.Notef("sampling the group's commits for up to %s", watch)
+			s.Notef("sampling the group's commits for %s%s", cli.IfElse(watch.mayEndEarly, "up to ", ""), watch.duration)
 		}
 		history = append(history, g.Sample())
 		if err := backoff.Sleep(ctx, min(sampleInterval, time.Until(deadline))); err != nil {
@@ -93,38 +99,34 @@ func explainLag(
 
 func sampleGroup(
 	ctx context.Context, s *cli.Session, name string,
-) (diagnosis.Group, []adminclient.PartitionLag, error) {
+) (*adminclient.Group, diagnosis.Group, []adminclient.PartitionLag, error) {
 	coordinatorCtx, cancel := context.WithTimeout(ctx, coordinatorTimeout)
 	defer cancel()
 
 	d, err := s.Admin.DescribeAnyGroup(coordinatorCtx, name)
 	if err == nil {
-		err = s.Admin.LoadCommittedAndLosses(coordinatorCtx, d)
+		err = s.Admin.LoadCommittedAndSkips(coordinatorCtx, d)
 	}
 	if err != nil {
-		return diagnosis.Group{}, nil, err
+		return nil, diagnosis.Group{}, nil, err
 	}
 
-	g := evidence.NewGroup(d)
-	g.Share = d.Type == adminclient.ShareGroup
+	sampled := time.Now()
+	g, lags, err := evidence.LoadGroup(ctx, s.Client, d)
+	if err != nil {
+		return nil, g, nil, err
+	}
+
+	g.Time = sampled
 	for _, m := range d.Members {
 		if m.Epoch != nil && *m.Epoch < *d.AssignmentEpoch {
 			g.Waiting = append(g.Waiting, groups.MemberLabels(m)...)
 		}
 	}
 
-	if g.Uncommitted, err = evidence.LoadUncommitted(ctx, s.Client, d); err != nil {
-		return g, nil, err
-	}
-
-	g.Partitions = evidence.GroupPartitions(d)
-	if err := evidence.LoadOffsets(ctx, s.Client, g.Partitions); err != nil {
-		return g, nil, err
-	}
-	lags := evidence.Lags(d, g.Partitions)
 	_ = s.Admin.ResolveLag(ctx, adminclient.LagOptions{}, lags) // explainLag retries and reports the error.
 	evidence.SetLag(g.Partitions, lags)
-	return g, lags, nil
+	return d, g, lags, nil
 }
 
 // explainUnavailableGroup returns the outage that prevents sampling a group, or else cause as an error.
@@ -142,7 +144,24 @@ func explainUnavailableGroup(
 }
 
 func summarizeLag(lags []adminclient.PartitionLag) string {
-	total, known := adminclient.TotalLag(lags)
+	total := adminclient.TotalLag(lags)
+	switch {
+	case total.HasNoCommit() && !total.IsKnown():
+		return "has no committed offset, so its lag is unknown"
+	case total.HasNoCommit():
+		return "has no lag in its " + diagnosis.Count(len(lags), "partition")
+	case total.WithoutCommit > 0:
+		return fmt.Sprintf("%s; this omits %s in partitions without a commit",
+			summarizeCommitted(lags, total), diagnosis.Count(total.WithoutCommit, "offset"))
+	}
+	return summarizeCommitted(lags, total)
+}
+
+// summarizeCommitted describes the lag of the partitions that count toward total.
+func summarizeCommitted(lags []adminclient.PartitionLag, total lag.Total) string {
+	lags = slices.DeleteFunc(slices.Clone(lags), func(p adminclient.PartitionLag) bool {
+		return p.Unconsumed || p.Lag.OffsetsWithoutCommit() > 0
+	})
 	timeLag := adminclient.MaxTimeLag(lags, time.Now())
 
 	lagging := 0
@@ -156,13 +175,13 @@ func summarizeLag(lags []adminclient.PartitionLag) string {
 	}
 
 	summary := fmt.Sprintf("has a lag of %s in %d of %s",
-		diagnosis.Count(total, "offset"), lagging, diagnosis.Count(len(lags), "partition"))
+		diagnosis.Count(total.Lag, "offset"), lagging, diagnosis.Count(len(lags), "partition"))
 	switch {
-	case known < len(lags):
+	case total.Unavailable > 0:
 		return summary + ", excluding unavailable partitions"
-	case total == 0 && beyondEnd:
+	case total.Lag == 0 && beyondEnd:
 		return "has a committed offset beyond the log end"
-	case total == 0:
+	case total.Lag == 0:
 		return "has no lag in its " + diagnosis.Count(len(lags), "partition")
 	case drained:
 		return summary + ", but only transaction markers, aborted records or compacted offsets remain"

@@ -62,7 +62,7 @@ func TestLagNamesDeadLetterFailure(t *testing.T) {
 			Offsets: diagnosis.Offsets{Stable: 90, End: 90, Lag: 90},
 		}}
 		g.History = []diagnosis.Sample{g.Sample()}
-		g.Time = g.Time.Add(diagnosis.Window)
+		g.Time = g.Time.Add(diagnosis.MaxHistory)
 		survey.addReportedCauses(&g)
 
 		findings, _ := g.Diagnose()

@@ -17,6 +17,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/monitoring/traffic"
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
 	"github.com/troupe-mq/troupe/cmd/troupe/cli/groups"
+	"github.com/troupe-mq/troupe/protocol/lag"
 )
 
 // topOptions holds the flags of `troupe top`.
@@ -156,7 +157,8 @@ type groupRate struct {
 	Lag               *int64   `json:"lag"` // nil if unknown, as in `group list`
 	ConsumedPerSecond *float64 `json:"consumed_per_second"`
 	// at the current rates; nil if they are unknown, and empty without a measurably shrinking lag
-	CatchUpTime *string `json:"catch_up_time"`
+	CatchUpTime   *string `json:"catch_up_time"`
+	WithoutCommit *int64  `json:"offsets_without_commit" table:"WITHOUT-COMMIT"` // omitted from Lag
 
 	knownLag int64 // ranks a group even if the lag of some partitions is unknown
 }
@@ -251,7 +253,9 @@ func (m *groupMeters) observe(now sample, rows int) topReport {
 func (now sample) inflow(partitions []adminclient.PartitionLag, produced map[string]float64) (total float64) {
 	appended := map[string]float64{}
 	for _, p := range partitions {
-		appended[p.Topic] += max(now.traffic.Usage(p.Topic).PartitionRate(p.Partition), 0)
+		if !p.Unconsumed {
+			appended[p.Topic] += max(now.traffic.Usage(p.Topic).PartitionRate(p.Partition), 0)
+		}
 	}
 
 	for topic, offsets := range appended {
@@ -268,19 +272,21 @@ func (now sample) inflow(partitions []adminclient.PartitionLag, produced map[str
 func (m *groupMeters) observeGroup(
 	name string, at time.Time, partitions []adminclient.PartitionLag, produced float64,
 ) groupRate {
-	total, isComplete := adminclient.CompleteLag(partitions)
-	row := groupRate{Group: name, knownLag: total}
-	if !isComplete {
+	total := adminclient.TotalLag(partitions)
+	row := groupRate{Group: name, knownLag: total.Lag}
+	if !total.IsKnown() {
 		return row
 	}
 
 	var consumed float64
 	for _, p := range partitions {
-		consumed = rate.Sum(consumed, m.measure(name, at, p))
+		if !p.Unconsumed && p.Lag.OffsetLag() != lag.Unknown {
+			consumed = rate.Sum(consumed, m.measure(name, at, p))
+		}
 	}
 
-	row.Lag, row.ConsumedPerSecond = &total, cli.RoundRate(consumed)
-	if left := rate.CatchUpTime(total, consumed, produced); total > 0 && left != rate.Unknown {
+	row.Lag, row.WithoutCommit, row.ConsumedPerSecond = &total.Lag, &total.WithoutCommit, cli.RoundRate(consumed)
+	if left := rate.CatchUpTime(total.Lag, consumed, produced); total.Lag > 0 && left != rate.Unknown {
 		row.CatchUpTime = new(left.String())
 	} else if rate.Sum(consumed, produced) != rate.Unknown {
 		row.CatchUpTime = new("")

@@ -46,8 +46,10 @@ func TestTopAveragesOverCommits(t *testing.T) {
 	}
 
 	checkRow(t, reports[2].Topics, `[{"topic":"a","produced_per_second":100,"partitions":1,"leaderless":0}]`)
-	checkRow(t, reports[2].Groups, `[{"group":"g","lag":10200,"consumed_per_second":null,"catch_up_time":null}]`)
-	checkRow(t, reports[20].Groups, `[{"group":"g","lag":8000,"consumed_per_second":200,"catch_up_time":"1m20s"}]`)
+	checkRow(t, reports[2].Groups,
+		`[{"group":"g","lag":10200,"consumed_per_second":null,"catch_up_time":null,"offsets_without_commit":0}]`)
+	checkRow(t, reports[20].Groups,
+		`[{"group":"g","lag":8000,"consumed_per_second":200,"catch_up_time":"1m20s","offsets_without_commit":0}]`)
 	for _, report := range reports[20:] {
 		checkRow(t, []*float64{report.Topics[0].ProducedPerSecond, report.Groups[0].ConsumedPerSecond}, "[100,200]")
 	}
@@ -58,7 +60,8 @@ func TestTopAveragesOverCommits(t *testing.T) {
 	outage.traffic.Missing = []int32{3}
 	report := meters.observe(outage, 1)
 	checkRow(t, report.Topics, `[{"topic":"a","produced_per_second":null,"partitions":1,"leaderless":1}]`)
-	checkRow(t, report.Groups, `[{"group":"g","lag":null,"consumed_per_second":null,"catch_up_time":null}]`)
+	checkRow(t, report.Groups,
+		`[{"group":"g","lag":null,"consumed_per_second":null,"catch_up_time":null,"offsets_without_commit":null}]`)
 }
 
 // franz-go omits the partitions whose request it cannot send.

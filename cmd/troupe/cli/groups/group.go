@@ -38,8 +38,11 @@ type Listing struct {
 	Type        string `json:"type"` // empty before Kafka 3.7
 	Protocol    string `json:"protocol_type"`
 	Coordinator int32  `json:"coordinator"`
-	Lag         *int64 `json:"lag"`  // total offset lag; nil if unknown or not requested
-	Lost        *int64 `json:"lost"` // total lost offsets; nil if unknown
+
+	// The fields of lag.Total, which are nil if it is unknown or not requested.
+	Lag           *int64 `json:"lag"`
+	Deleted       *int64 `json:"lost" table:"DELETED"`
+	WithoutCommit *int64 `json:"offsets_without_commit" table:"WITHOUT-COMMIT"`
 }
 
 func listCommand(t *cli.Tool) *cobra.Command {
@@ -47,8 +50,8 @@ func listCommand(t *cli.Tool) *cobra.Command {
 	var skipLag bool
 	c := &cobra.Command{
 		Use: "list", Aliases: []string{"ls"}, Short: "List groups and their lag", Args: cobra.NoArgs,
-		Long: `List groups. LAG and LOST are the totals of troupe group describe. They are empty if the group has no
-committed offsets or assignments, or if the lag of any of its partitions is unknown.`,
+		Long: `List groups with the totals of troupe group describe. They are empty if the group has no committed
+offsets, or if one of its partitions is unavailable.`,
 		RunE: t.WithSession(func(ctx context.Context, s *cli.Session, _ []string) error {
 			rows, err := List(ctx, s, states, types)
 			if err != nil && len(rows) == 0 {
@@ -114,7 +117,8 @@ type groupReport struct {
 	Assignor        string      `json:"assignor"`
 	Coordinator     int32       `json:"coordinator"`
 	MemberCount     int         `json:"member_count"`
-	Lag             *int64      `json:"total_lag"` // nil if the lag of any partition is unknown
+	Lag             *int64      `json:"total_lag"` // nil if unknown, like the next field
+	WithoutCommit   *int64      `json:"offsets_without_commit" table:"WITHOUT-COMMIT"`
 	Members         []memberRow `json:"members" table:"-"`
 	Partitions      []LagRow    `json:"lag" table:"-"`
 	Address         string      `json:"coordinator_address" table:"-"` // host:port
@@ -148,11 +152,11 @@ func partitionNames(set kadm.TopicsSet) []string {
 	return all
 }
 
-func newGroupReport(g *adminclient.Group, lag []LagRow) *groupReport {
+func newGroupReport(g *adminclient.Group, lags []adminclient.PartitionLag, detail LagDetail) *groupReport {
 	r := &groupReport{
 		Group: g.Name, State: g.State, Type: g.Type, Assignor: g.Assignor, Coordinator: g.Coordinator.NodeID,
-		MemberCount: len(g.Members), Members: []memberRow{}, Partitions: lag, Address: g.CoordinatorAddress(),
-		Epoch: g.Epoch, AssignmentEpoch: g.AssignmentEpoch, Lag: new(int64),
+		MemberCount: len(g.Members), Members: []memberRow{}, Partitions: newLagRows(lags, detail),
+		Address: g.CoordinatorAddress(), Epoch: g.Epoch, AssignmentEpoch: g.AssignmentEpoch,
 	}
 
 	for _, m := range g.Members {
@@ -167,12 +171,8 @@ func newGroupReport(g *adminclient.Group, lag []LagRow) *groupReport {
 		r.Members = append(r.Members, row)
 	}
 
-	for _, p := range lag {
-		if p.Lag == nil {
-			r.Lag = nil
-			break
-		}
-		*r.Lag += *p.Lag
+	if total := adminclient.TotalLag(lags); total.IsKnown() {
+		r.Lag, r.WithoutCommit = &total.Lag, &total.WithoutCommit
 	}
 	return r
 }
@@ -182,6 +182,15 @@ func newGroupReport(g *adminclient.Group, lag []LagRow) *groupReport {
 func Describe(
 	ctx context.Context, s *cli.Session, names []string, detail LagDetail, found func(*adminclient.Group, []LagRow),
 ) error {
+	return describe(ctx, s, names, detail, func(g *adminclient.Group, lags []adminclient.PartitionLag) {
+		found(g, newLagRows(lags, detail))
+	})
+}
+
+func describe(
+	ctx context.Context, s *cli.Session, names []string, detail LagDetail,
+	found func(*adminclient.Group, []adminclient.PartitionLag),
+) error {
 	all := s.Admin.DescribeNamedGroups(ctx, names...)
 	lags := loadLags(ctx, s, all, detail)
 
@@ -189,7 +198,7 @@ func Describe(
 	for i, g := range all {
 		results = append(results, cli.NewResult(g.Name, "", g.Err, ""))
 		if g.Err == nil {
-			found(g, newLagRows(lags[i], detail))
+			found(g, lags[i])
 		}
 	}
 	return cli.JoinFailures(results)
@@ -204,9 +213,9 @@ func describeCommand(t *cli.Tool) *cobra.Command {
 		Short:   "Show group members, committed offsets and consumer lag",
 		Long: `Show the state and members of each group, and its consumer lag per partition. LAG is the number of
 offsets that the group has yet to process. LAG-SECONDS is the time for which the first unprocessed record has been in
-the log. LOST is a lower bound of the offsets that were deleted before the group committed them. Unlike in
-kafka-consumer-groups, deleted records are not lag, a group that has only transaction markers left has no lag, and an
-assigned partition without a committed offset is measured from the log start offset.`,
+the log. DELETED counts the offsets that were deleted before the group committed them, until its next commit passes
+them. Without a commit, a partition's lag is unknown, and WITHOUT-COMMIT counts its offsets if the group has a commit in
+the topic. Unlike in kafka-consumer-groups, deleted records and trailing transaction markers are not lag.`,
 		Args:              cobra.MinimumNArgs(1),
 		ValidArgsFunction: CompleteGroups(t),
 		Example:           "  troupe group describe billing\n  troupe group describe billing --section lag --format json",
@@ -216,8 +225,8 @@ assigned partition without a committed offset is measured from the log start off
 			if skipTimeLag {
 				detail = WithOffsetLag
 			}
-			failed := Describe(ctx, s, args, detail, func(g *adminclient.Group, lag []LagRow) {
-				all = append(all, newGroupReport(g, lag))
+			failed := describe(ctx, s, args, detail, func(g *adminclient.Group, lags []adminclient.PartitionLag) {
+				all = append(all, newGroupReport(g, lags, detail))
 			})
 
 			if s.JSON {

@@ -22,7 +22,7 @@ type LagRow struct {
 	End        *int64   `json:"end"`       // nil if the partition has no leader
 	Lag        *int64   `json:"lag"`       // offset lag; nil if unknown
 	LagSeconds *float64 `json:"lag_seconds"`
-	Lost       *int64   `json:"lost"` // offsets that were deleted before their commit; nil if unknown
+	Deleted    *int64   `json:"lost" table:"DELETED"` // offsets from the commit to the log start; nil if unknown
 	Member     string   `json:"member"`
 	Start      *int64   `json:"start" table:"-"`
 	Epoch      *int32   `json:"committed_leader_epoch" table:"-"` // nil if unknown
@@ -33,14 +33,13 @@ type LagDetail uint8
 
 // Each level includes the previous levels.
 const (
-	OffsetsOnly LagDetail = iota // no lag; does not read records
+	OffsetsOnly LagDetail = iota // no lag, and only the committed and assigned partitions
 	WithOffsetLag
 	WithTimeLag
 )
 
-// loadLags returns, for each described group, the lag of the partitions that have a committed
-// offset or are assigned to a member. It sets the Err of a group that fails. All groups share each
-// request.
+// loadLags returns, for each described group, the result of adminclient.Group.Lags. It sets the Err
+// of a group that fails. All groups share each request.
 func loadLags(
 	ctx context.Context, s *cli.Session, all []*adminclient.Group, detail LagDetail,
 ) [][]adminclient.PartitionLag {
@@ -49,15 +48,7 @@ func loadLags(
 		return make([][]adminclient.PartitionLag, len(all))
 	}
 
-	load := s.Admin.LoadCommittedAndLosses
-	if detail == OffsetsOnly {
-		load = s.Admin.LoadCommitted
-	}
-	err := load(ctx, described...)
-	hasGroupError := slices.ContainsFunc(described, func(g *adminclient.Group) bool { return g.CommittedErr != nil })
-	if err != nil && !hasGroupError {
-		s.Notef("cannot load the number of lost offsets: %s", cli.DescribeError(err, ""))
-	}
+	_ = s.Admin.LoadCommitted(ctx, described...) // It sets the CommittedErr of each group that fails.
 	bounds, boundsErr := s.Admin.ListBounds(ctx, false, adminclient.Topics(described...)...)
 	_, isDenied := errors.AsType[*kadm.AuthError](boundsErr)
 	if isDenied && len(described) > 1 { // An authorization error discards the bounds of all topics.
@@ -71,8 +62,9 @@ func loadLags(
 			continue
 		}
 
-		lags[i] = g.Lags(bounds.Lookup)
-		if _, known := adminclient.TotalLag(lags[i]); boundsErr == nil || known == len(lags[i]) {
+		lags[i] = g.Lags(bounds)
+		lacksBounds := func(p adminclient.PartitionLag) bool { return p.Lag.Start < 0 || p.Lag.End < 0 }
+		if boundsErr == nil || !slices.ContainsFunc(lags[i], lacksBounds) {
 			continue
 		}
 
@@ -81,7 +73,7 @@ func loadLags(
 		if isDenied && len(described) > 1 {
 			own, err = s.Admin.ListBounds(ctx, false, adminclient.Topics(g)...)
 		}
-		lags[i], g.Err = g.Lags(own.Lookup), err
+		lags[i], g.Err = g.Lags(own), err
 	}
 
 	if detail >= WithOffsetLag {
@@ -94,13 +86,16 @@ func newLagRows(lags []adminclient.PartitionLag, detail LagDetail) []LagRow {
 	rows := []LagRow{}
 	now := time.Now()
 	for _, p := range lags {
+		if p.Unlisted && detail == OffsetsOnly {
+			continue
+		}
+
 		row := LagRow{
 			Topic: p.Topic, Partition: p.Partition, Member: p.Members, Epoch: nilIfNegative(p.LeaderEpoch),
 			Committed: nilIfNegative(p.Committed), Start: nilIfNegative(p.Lag.Start), End: nilIfNegative(p.Lag.End),
 		}
-		if n := p.Lag.OffsetLag(); detail >= WithOffsetLag && n != lag.Unknown {
-			row.Lag = &n
-			row.Lost = nilIfNegative(p.Lag.Lost())
+		if detail >= WithOffsetLag {
+			row.Lag, row.Deleted = nilIfNegative(p.Lag.OffsetLag()), nilIfNegative(p.Lag.Deleted())
 		}
 		if d := p.Lag.TimeLag(now); detail == WithTimeLag && d != lag.Unknown {
 			row.LagSeconds = new(d.Round(100 * time.Millisecond).Seconds())
@@ -113,8 +108,8 @@ func newLagRows(lags []adminclient.PartitionLag, detail LagDetail) []LagRow {
 // listLagTimeout limits the time for which an unresponsive broker delays a group listing.
 const listLagTimeout = 10 * time.Second
 
-// addTotalLags sets the Lag and Lost of each group whose lag is known in all partitions. It prints
-// a note after a failure, because the listing remains valid.
+// addTotalLags sets the totals of each group for which they are known. It prints a note after a
+// failure, because the listing remains valid.
 func addTotalLags(ctx context.Context, s *cli.Session, rows []Listing) {
 	ctx, cancel := context.WithTimeout(ctx, listLagTimeout)
 	defer cancel()
@@ -129,9 +124,8 @@ func addTotalLags(ctx context.Context, s *cli.Session, rows []Listing) {
 	}
 
 	for i, name := range names {
-		if total, ok := adminclient.CompleteLag(lags[name]); ok {
-			rows[i].Lag = &total
-			rows[i].Lost = nilIfNegative(adminclient.TotalLost(lags[name]))
+		if total := adminclient.TotalLag(lags[name]); total.IsKnown() {
+			rows[i].Lag, rows[i].Deleted, rows[i].WithoutCommit = &total.Lag, &total.Deleted, &total.WithoutCommit
 		}
 	}
 }

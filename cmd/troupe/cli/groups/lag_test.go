@@ -8,18 +8,18 @@ import (
 )
 
 func TestGroupReportWithUnavailablePartition(t *testing.T) {
-	rows := newLagRows([]adminclient.PartitionLag{
+	lags := []adminclient.PartitionLag{
 		{Lag: lag.Partition{Committed: 3, End: 10}},
 		{Lag: lag.Partition{Committed: 3, Start: lag.Unknown, End: lag.Unknown}},
-	}, WithOffsetLag)
-
-	if got := rows[1].Lost; got != nil {
-		t.Errorf("got %d lost offsets without the log start, want none", *got)
 	}
-	if got := newGroupReport(&adminclient.Group{}, rows).Lag; got != nil {
+
+	if got := newLagRows(lags, WithOffsetLag)[1].Deleted; got != nil {
+		t.Errorf("got %d deleted offsets without the log start, want none", *got)
+	}
+	if got := newGroupReport(&adminclient.Group{}, lags, WithOffsetLag).Lag; got != nil {
 		t.Errorf("got the partial total %d, want none", *got)
 	}
-	if got := newGroupReport(&adminclient.Group{}, rows[:1]).Lag; got == nil || *got != 7 {
+	if got := newGroupReport(&adminclient.Group{}, lags[:1], WithOffsetLag).Lag; got == nil || *got != 7 {
 		t.Errorf("got the total %v for the available partition, want 7", got)
 	}
 }

@@ -52,7 +52,7 @@ func DeleteOffsets(
 	if err != nil {
 		return nil, cli.ItemError(name, err)
 	}
-	if err := s.Admin.LoadCommittedAndLosses(ctx, g); err != nil {
+	if err := s.Admin.LoadCommitted(ctx, g); err != nil {
 		return nil, err
 	}
 

@@ -13,6 +13,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/monitoring/diagnosis"
 	"github.com/troupe-mq/troupe/actors/monitoring/traffic"
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
+	"github.com/troupe-mq/troupe/protocol/lag"
 )
 
 // loadDependents returns the clients and groups that use each topic. It prints a note for
@@ -72,7 +73,7 @@ func loadGroups(
 
 	all := make(map[string]diagnosis.Dependents, len(names))
 	for _, name := range names {
-		all[name] = diagnosis.Dependents{Unread: map[string]int64{}, IsLimited: isLimited}
+		all[name] = diagnosis.Dependents{Unread: map[string]lag.Total{}, IsLimited: isLimited}
 	}
 
 	if err := addUnread(ctx, s, all, bounds, cutoffs); err != nil {
@@ -91,14 +92,13 @@ func addUnread(
 		return err
 	}
 
-	// The losses add the partitions that a group has never committed, as in `group list`.
 	groups := s.Admin.DescribeNamedGroups(ctx, listed.Groups()...)
-	err = cmp.Or(err, s.Admin.LoadCommittedAndLosses(ctx, groups...))
+	err = cmp.Or(err, s.Admin.LoadCommitted(ctx, groups...))
 
 	lags := make([][]adminclient.PartitionLag, len(groups))
 	for i, g := range groups {
 		err = cmp.Or(err, g.Err)
-		lags[i] = slices.DeleteFunc(g.Lags(bounds.Lookup), func(p adminclient.PartitionLag) bool {
+		lags[i] = slices.DeleteFunc(g.Lags(bounds), func(p adminclient.PartitionLag) bool {
 			_, isSelected := topics[p.Topic]
 			return !isSelected || !cutoffs.Affects(g, p.Topic)
 		})
@@ -108,7 +108,9 @@ func addUnread(
 	_ = s.Admin.ResolveLag(ctx, adminclient.LagOptions{}, lags...)
 	for i, g := range groups {
 		for _, p := range lags[i] {
-			topics[p.Topic].AddUnread(g.Name, p.Lag.OffsetLag())
+			total := topics[p.Topic].Unread[g.Name]
+			total.Add(p.Lag, !p.Unconsumed)
+			topics[p.Topic].Unread[g.Name] = total
 		}
 	}
 	return err

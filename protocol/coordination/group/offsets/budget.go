@@ -1,17 +1,12 @@
 package offsets
 
-import (
-	"strconv"
-
-	"github.com/troupe-mq/troupe/protocol/lag"
-)
+import "strconv"
 
 // Estimated memory overhead in bytes, excluding variable-length data.
 const (
 	groupOverhead         = 1024
 	offsetOverhead        = 104 // a 65-byte map slot at the average load factor
 	extrasOverhead        = 48
-	lossOverhead          = 48
 	pendingOffsetOverhead = 384
 )
 
@@ -19,9 +14,6 @@ func offsetBytes(o committedOffset) int64 {
 	bytes := int64(offsetOverhead)
 	if o.hasExtras() {
 		bytes += extrasOverhead + int64(len(o.metadata))
-	}
-	if o.loss != (lag.Loss{}) {
-		bytes += lossOverhead
 	}
 	return bytes
 }

@@ -7,7 +7,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/troupe-mq/troupe/protocol/coordination"
-	"github.com/troupe-mq/troupe/protocol/lag"
 )
 
 // MaxGroupIDBytes is the maximum length of a group ID, which is repeated in each of the group's
@@ -37,8 +36,7 @@ type committedOffset struct {
 	sequence int64
 	// mirrorVersion is the MirroredGroup.Version of an offset that a mirror wrote, and otherwise 0.
 	mirrorVersion uint64
-	loss          lag.Loss // inherited by later commits
-	skipped       bool     // Skip wrote the offset, and no consumer has committed a later one
+	skipped       bool // Skip wrote the offset, and no consumer has committed a later one
 }
 
 // TopicLookup returns a topic's current ID and partition count. The count is 0 if the topic does
@@ -86,9 +84,6 @@ func (mgr *Manager) commitOffsets(
 			k := offsetKey{t.Topic, p.Partition}
 			if o, err = g.succeed(k, o, by); err != nil {
 				return err
-			}
-			if by == byReset {
-				o.loss = g.lossAtReset(now, k, o, &p.UnknownTags)
 			}
 			memoryDelta += g.offsetMemoryDelta(producer, k, o)
 			retainedDelta += g.offsetMemoryDelta(coordination.NoProducer, k, o)
@@ -295,7 +290,7 @@ func (mgr *Manager) FetchAll(group string, topics TopicLookup) []FetchedOffset {
 
 		id, partitions := topics(k.topic)
 		o, ok := g.offsets.get(k)
-		ok = ok && o.matchesTopicID(id) && !o.isPlaceholder()
+		ok = ok && o.matchesTopicID(id)
 		if ok {
 			fetched.Offset = o.offset
 			fetched.Epoch = o.leaderEpoch

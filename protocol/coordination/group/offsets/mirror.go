@@ -88,9 +88,6 @@ func (mgr *Manager) writeMirrored(now int64, m MirroredGroup) *kerr.Error {
 			mirrorVersion: m.Version,
 		}
 		before, _ := stored.get(k)
-		if before.matchesTopicID(o.TopicID) {
-			next.loss = before.loss
-		}
 		if next.replaces(before, mgr.config.RetentionMS()/mirrorRefreshDivisor) {
 			growth += g.offsetMemoryDelta(coordination.NoProducer, k, next)
 			records = append(records, offsetRecord(m.ID, k, next))
@@ -129,7 +126,7 @@ func (g *Group) movedFilter(since int64) func(offsetKey) bool {
 
 	return func(k offsetKey) bool {
 		o, ok := g.offsets.get(k)
-		committedLocally := ok && !o.isPlaceholder() && o.mirrorVersion == 0 && o.commitTime >= since
+		committedLocally := ok && o.mirrorVersion == 0 && o.commitTime >= since
 		return committedLocally || g.hasPendingOffset(k) || subscribes(k.topic)
 	}
 }
@@ -152,7 +149,7 @@ func (mgr *Manager) LocalOffsets(id string, since int64, selected func(topic str
 	}
 
 	for _, k := range g.offsetKeys(everyOffset) {
-		if o, _ := g.offsets.get(k); selected(k.topic) && !o.corrupt && !o.isPlaceholder() {
+		if o, _ := g.offsets.get(k); selected(k.topic) && !o.corrupt {
 			all = append(all, LocalOffset{
 				Topic:     k.topic,
 				TopicID:   o.topicID,

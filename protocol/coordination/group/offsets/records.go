@@ -9,7 +9,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/troupe-mq/troupe/protocol/coordination"
-	"github.com/troupe-mq/troupe/protocol/lag"
 )
 
 // Versions of Kafka's offset commit records.
@@ -43,9 +42,6 @@ func offsetRecord(group string, k offsetKey, o committedOffset) coordination.Rec
 	if o.expireTime != 0 {
 		v.UnknownTags.Set(expireTimeTag, binary.BigEndian.AppendUint64(nil, uint64(o.expireTime)))
 	}
-	if o.loss != (lag.Loss{}) {
-		v.UnknownTags.Set(lossTag, encodeLoss(o.loss))
-	}
 	if o.skipped {
 		v.UnknownTags.Set(skippedTag, nil)
 	}
@@ -56,6 +52,10 @@ func offsetRecord(group string, k offsetKey, o committedOffset) coordination.Rec
 // Kafka stores this time only in version 1, which lacks the leader epoch and topic ID. Other
 // readers ignore the tag.
 const expireTimeTag = 29298
+
+// lossTag is a tagged field that stored records can have, with a count that is not read. A record
+// with it and a negative offset is a placeholder for that count, and must not become a commit.
+const lossTag = 29300
 
 // offsetChange is a decoded offset commit record or tombstone.
 type offsetChange struct {
@@ -115,8 +115,8 @@ func (mgr *Manager) readOffset(r coordination.Record) (*offsetChange, error) {
 			change.offset.expireTime = int64(binary.BigEndian.Uint64(value))
 		case tag == mirrorVersionTag && len(value) == 8:
 			change.offset.mirrorVersion = binary.BigEndian.Uint64(value)
-		case tag == lossTag:
-			change.offset.loss = decodeLoss(value)
+		case tag == lossTag && v.Offset < 0:
+			change.deleted = true
 		case tag == skippedTag:
 			change.offset.skipped = true
 		}

@@ -16,8 +16,7 @@ type committer uint8
 
 const (
 	byMember   committer = iota // a group member, directly or in a transaction
-	byOutsider                  // a consumer that assigns its own partitions, or another tool's reset
-	byReset
+	byOutsider                  // a consumer that assigns its own partitions, or a reset
 	bySkip
 )
 
@@ -26,14 +25,9 @@ const (
 //
 // A member that fetched the previous offset may commit it again, for example as it shuts down. The
 // members' commits therefore have no effect until one passes the new offset. A commit without a
-// generation always takes effect, because it may be another tool's reset.
+// generation always takes effect, because it may be a reset.
 func (mgr *Manager) Skip(now int64, r *kmsg.OffsetCommitRequest, topics TopicLookup, reply coordination.Reply) {
 	mgr.commitOffsets(now, coordination.NoProducer, bySkip, r, topics, reply)
-}
-
-// Reset is like Commit for an operator's offset reset.
-func (mgr *Manager) Reset(now int64, r *kmsg.OffsetCommitRequest, topics TopicLookup, reply coordination.Reply) {
-	mgr.commitOffsets(now, coordination.NoProducer, byReset, r, topics, reply)
 }
 
 func committerOf(r *kmsg.OffsetCommitRequest) committer {
@@ -72,12 +66,21 @@ func (g *Group) succeed(k offsetKey, o committedOffset, by committer) (committed
 		o.offset, o.leaderEpoch = before.offset, before.leaderEpoch
 		o.skipped = true
 	}
-
-	// A later skip does not recover the records that consumers skipped as they resumed after a loss.
-	if by == byReset || (by == bySkip && before.loss.ResumedAt == 0) {
-		o.loss = before.loss.AfterReset()
-	} else {
-		o.loss = before.loss.AfterCommit(before.offset, o.offset)
-	}
 	return o, nil
+}
+
+// Skips returns the group's offsets in existing topics that Skip wrote, sorted by partition.
+func (mgr *Manager) Skips(group string, topics TopicLookup) (all []PartitionOffset) {
+	g := mgr.groups[group]
+	if g == nil {
+		return nil
+	}
+
+	for _, k := range g.offsetKeys(func(_ offsetKey, o committedOffset) bool { return o.skipped }) {
+		o, _ := g.offsets.get(k)
+		if id, partitions := topics(k.topic); partitions > 0 && o.matchesTopicID(id) {
+			all = append(all, PartitionOffset{Topic: k.topic, Partition: k.partition, Offset: o.offset, Skipped: true})
+		}
+	}
+	return all
 }

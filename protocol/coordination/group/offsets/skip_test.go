@@ -10,7 +10,6 @@ func TestSkipOutlastsOnlyCommitsOfMembers(t *testing.T) {
 	}{
 		{byMember, 0, 6, true}, {byMember, 6, 6, true}, {byMember, 7, 7, false},
 		{byOutsider, 2, 2, false}, {byOutsider, 5, 5, false}, {byOutsider, 7, 7, false},
-		{byReset, 5, 5, false},
 	} {
 		g := &Group{offsets: offsetTable{}}
 		g.offsets.set(offsetKey{}, committedOffset{offset: 3})

@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"maps"
 	"slices"
-
-	"github.com/troupe-mq/troupe/protocol/lag"
 )
 
 // GroupStats describes a group for monitoring.
@@ -18,14 +16,14 @@ type GroupStats struct {
 
 // PartitionOffset is the committed offset of a topic partition.
 type PartitionOffset struct {
-	Topic     string   `json:"Topic"`
-	Partition int32    `json:"Partition"`
-	Offset    int64    `json:"Offset"`
-	Loss      lag.Loss `json:"Loss,omitzero"`
+	Topic     string `json:"Topic"`
+	Partition int32  `json:"Partition"`
+	Offset    int64  `json:"Offset"`
 	// Skipped reports that Skip wrote Offset, and that no consumer has committed a later offset.
 	Skipped bool `json:"Skipped,omitzero"`
-	// Assigned reports that the partition is assigned to a member. Only Positions sets it.
-	Assigned bool `json:"-"`
+	// Left reports that the group has members, none of which consumes the topic. Only Positions sets
+	// it.
+	Left bool `json:"-"`
 }
 
 // ComparePartitions orders offsets by topic and partition.
@@ -44,9 +42,7 @@ func (mgr *Manager) Stats(topics TopicLookup) []GroupStats {
 		s.Offsets = slices.Grow(s.Offsets, len(g.offsets))
 		for k, o := range g.offsets.all() {
 			if id, n := topics(k.topic); n > 0 && o.matchesTopicID(id) && !o.corrupt {
-				s.Offsets = append(s.Offsets, PartitionOffset{
-					Topic: k.topic, Partition: k.partition, Offset: o.offset, Loss: o.loss,
-				})
+				s.Offsets = append(s.Offsets, PartitionOffset{Topic: k.topic, Partition: k.partition, Offset: o.offset})
 			}
 		}
 		slices.SortFunc(s.Offsets, ComparePartitions)
@@ -54,4 +50,15 @@ func (mgr *Manager) Stats(topics TopicLookup) []GroupStats {
 		all = append(all, s)
 	}
 	return all
+}
+
+// IsSubscribed returns a predicate for the topics to which a group's members subscribe. It accepts
+// all topics if the subscriptions are unknown.
+func (mgr *Manager) IsSubscribed(group string) func(topic string) bool {
+	if g := mgr.groups[group]; g != nil {
+		if subscribes, err := g.membership.SubscriptionFilter(); err == nil {
+			return subscribes
+		}
+	}
+	return func(string) bool { return true }
 }

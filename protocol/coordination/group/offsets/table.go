@@ -3,8 +3,6 @@ package offsets
 import (
 	"iter"
 	"unique"
-
-	"github.com/troupe-mq/troupe/protocol/lag"
 )
 
 // offsetTable holds a group's committed offsets. Offsets are most of a coordinator's memory, so the table interns
@@ -29,7 +27,6 @@ type offsetExtras struct {
 	metadata      string
 	expireTime    int64
 	mirrorVersion uint64
-	loss          *lag.Loss // nil if zero
 }
 
 func (k offsetKey) pack() packedKey {
@@ -37,7 +34,7 @@ func (k offsetKey) pack() packedKey {
 }
 
 func (o committedOffset) hasExtras() bool {
-	return o.metadata != "" || o.expireTime != 0 || o.mirrorVersion != 0 || o.loss != lag.Loss{}
+	return o.metadata != "" || o.expireTime != 0 || o.mirrorVersion != 0
 }
 
 func (p packedOffset) unpack() committedOffset {
@@ -49,9 +46,6 @@ func (p packedOffset) unpack() committedOffset {
 		o.metadata = e.metadata
 		o.expireTime = e.expireTime
 		o.mirrorVersion = e.mirrorVersion
-		if e.loss != nil {
-			o.loss = *e.loss
-		}
 	}
 	return o
 }
@@ -70,9 +64,6 @@ func (t offsetTable) set(k offsetKey, o committedOffset) {
 	}
 	if o.hasExtras() {
 		p.extras = &offsetExtras{metadata: o.metadata, expireTime: o.expireTime, mirrorVersion: o.mirrorVersion}
-	}
-	if o.loss != (lag.Loss{}) {
-		p.extras.loss = new(o.loss)
 	}
 	t[k.pack()] = p
 }

@@ -78,9 +78,6 @@ func (g *group) replaceInitializedTopics(added []InitializedTopic, deleted [][16
 	if !g.HasCapacity(next.size() - g.initialized.size()) {
 		return kerr.CoordinatorNotAvailable
 	}
-	if err := g.DeletePlaceholders(next.contains); err != nil {
-		return err
-	}
 	return g.Write([]coordination.Record{
 		g.Key(epochType, "").Record(&groupEpoch{g.GroupEpoch}), g.Key(initializedType, "").Record(&next),
 	})
@@ -101,7 +98,7 @@ func (s *Service) PruneDeletedTopics() {
 			return n == 0 || id != t.ID
 		})
 		// The next call retries a failed write.
-		if g.DeletePlaceholders(next.contains) == nil && len(next) < len(g.initialized) {
+		if len(next) < len(g.initialized) {
 			_ = g.Write([]coordination.Record{g.Key(initializedType, "").Record(&next)})
 		}
 	}
@@ -118,8 +115,6 @@ func FindTopic(topics []InitializedTopic, id [16]byte) InitializedTopic {
 	}
 	return topics[i]
 }
-
-func (it initializedTopics) contains(id [16]byte) bool { return FindTopic(it, id).ID == id }
 
 // IsAdded reports whether the partition was added after the group started to consume the topic. The
 // group consumes such a partition from offset 0, regardless of share.auto.offset.reset.
