@@ -99,15 +99,16 @@ func (p *produceOptions) findKey(
 func (p *produceOptions) newKeyMatcher(
 	ctx context.Context, s *cli.Session, key []byte,
 ) (func(*kgo.Record) bool, error) {
+	isExact := func(r *kgo.Record) bool { return bytes.Equal(r.Key, key) || string(r.Key) == p.key }
 	if string(key) == p.key {
-		return func(r *kgo.Record) bool { return bytes.Equal(r.Key, key) }, nil
+		return isExact, nil
 	}
 
 	d, err := decodeOptions{registry: p.schemas.registry, always: true}.newDecoder(ctx, s.Tool, s.Notef)
 	search := recordcodec.NewMatcher(recordcodec.Filter{Key: p.key})
 	return func(r *kgo.Record) bool {
 		decoded, _ := d.decode(ctx, &kgo.Record{Topic: r.Topic, Key: r.Key, Headers: r.Headers})
-		return bytes.Equal(r.Key, key) || search.Matches(batch.Record{}, decoded, recordcodec.Decoded{})
+		return isExact(r) || search.Matches(batch.Record{}, decoded, recordcodec.Decoded{})
 	}, err
 }
 
