@@ -199,10 +199,12 @@ groups:
         annotations:
           summary: 'Leader elections are unusually frequent.'
           runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupefrequentelections
+      # The groups redrive.* only hold the progress of redrives, so they have no consumers to alert about.
       # A group without members is abandoned, not failing, if its backlog is small and barely grows.
       - alert: TroupeConsumerLagHigh
         expr: >-
-          max by (cluster_id, group, topic) (last_over_time(troupe_group_confirmed_lag_seconds[2m])) > 600
+          max by (cluster_id, group, topic) (last_over_time(
+          troupe_group_confirmed_lag_seconds{group!~"redrive[.].*"}[2m])) > 600
           unless (troupe:group_lag_records:sum < 100 and on (cluster_id, group) troupe:group_members:max == 0
           unless troupe:group_lag_records:sum - troupe:group_lag_records:sum offset 10m > 1)
         for: 5m
@@ -217,7 +219,8 @@ groups:
           runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupeconsumerlaghigh
       - alert: TroupeGroupAbandoned
         expr: >-
-          max by (cluster_id, group, topic) (last_over_time(troupe_group_confirmed_lag_seconds[2m])) > 600
+          max by (cluster_id, group, topic) (last_over_time(
+          troupe_group_confirmed_lag_seconds{group!~"redrive[.].*"}[2m])) > 600
           unless on (cluster_id, group, topic) ALERTS{alertname="TroupeConsumerLagHigh"}
         for: 1h
         labels: {severity: info}
@@ -227,7 +230,8 @@ groups:
       # A new coordinator does not know the earlier times, so the range covers the whole hour.
       - alert: TroupeConsumerLostRecords
         expr: >-
-          time() - max by (cluster_id, group, topic) (max_over_time(troupe_group_last_loss_timestamp_seconds[1h]))
+          time() - max by (cluster_id, group, topic) (max_over_time(
+          troupe_group_last_loss_timestamp_seconds{group!~"redrive[.].*"}[1h]))
           < 3600
         labels: {severity: warning}
         annotations:
@@ -242,7 +246,8 @@ groups:
           runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupedeletedrecordsfetched
       - alert: TroupeConsumerNearRetention
         expr: >-
-          max by (cluster_id, group, topic) (last_over_time(troupe_group_retention_used_percent[1m])) >= 80
+          max by (cluster_id, group, topic) (last_over_time(
+          troupe_group_retention_used_percent{group!~"redrive[.].*"}[1m])) >= 80
           unless on (cluster_id, group, topic) ALERTS{alertname="TroupeConsumerLostRecords"}
         for: 2m
         labels: {severity: warning}

@@ -189,6 +189,20 @@ tests:
               summary: A consumer fetched records of t that had been deleted.
               runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupedeletedrecordsfetched
       - {alertname: TroupeDeletedRecordsFetched, eval_time: 75m}
+  # The progress of a redrive raises no alert.
+  - interval: 1m
+    input_series:
+      - series: troupe_group_confirmed_lag_seconds{cluster_id="ok", group="redrive.jobs", topic="t"}
+        values: 0+60x80
+      - series: troupe_group_last_loss_timestamp_seconds{cluster_id="ok", group="redrive.jobs", topic="t"}
+        values: 0+60x80
+      - series: troupe_group_retention_used_percent{cluster_id="ok", group="redrive.jobs", topic="t"}
+        values: 90x80
+    alert_rule_test:
+      - {alertname: TroupeConsumerLagHigh, eval_time: 75m}
+      - {alertname: TroupeGroupAbandoned, eval_time: 75m}
+      - {alertname: TroupeConsumerLostRecords, eval_time: 75m}
+      - {alertname: TroupeConsumerNearRetention, eval_time: 75m}
   # Without members, only a large or growing backlog is an outage.
   - interval: 1m
     input_series:
