@@ -2,8 +2,6 @@ package e2e
 
 import (
 	"fmt"
-	"os"
-	"os/exec"
 	"strings"
 	"testing"
 
@@ -22,16 +20,10 @@ func addClone(t *testing.T, c *cluster.Cluster, member *cluster.Node) *cluster.N
 	t.Helper()
 	clone := c.Add()
 	clone.Args(fmt.Sprint("--node.id=", member.ID))
-	if err := os.MkdirAll(clone.Dir, 0o700); err != nil {
-		t.Fatal(err)
-	}
 
 	member.Pause()
 	defer member.Resume()
-	output, err := exec.Command("cp", "-a", "--sparse=always", member.Data(), clone.Data()).CombinedOutput()
-	if err != nil {
-		t.Fatalf("copy the data directory: %v: %s", err, output)
-	}
+	copyDataDir(t, member, clone)
 	return clone
 }
 

@@ -69,9 +69,7 @@ func TestRestoreReplacesDivergedMetadataWithoutExit(t *testing.T) {
 	for i, n := range c.Nodes {
 		n.Kill()
 		restores[i]()
-		if out, err := n.Troupe("storage", "mark-restored", "--dir", n.Data()); err != nil {
-			t.Fatalf("mark node %d as restored: %v\n%s", n.ID, err, out)
-		}
+		markRestored(t, n)
 	}
 
 	// The older backups form a quorum before the newest one starts.

@@ -21,7 +21,8 @@ func (b *Broker) checkDirNotRejected() error {
 		return fmt.Errorf("the data directory %s holds a one-node cluster, but this node was called as a member of "+
 			"another cluster: check data.dir and its mount; if the member's data is lost, move the directory aside, "+
 			"run troupe cluster replace %d on the other cluster, then start this node with join; to run the one-node "+
-			"cluster, use other ports and delete the file %s in its directory",
+			"cluster, stop the other cluster if it is obsolete, or use other ports, and delete the file %s in the "+
+			"directory",
 			dir, b.config.NodeID, startup.SecondCluster)
 	}
 	return nil

@@ -5,11 +5,13 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/troupe-mq/troupe/actors/broker"
+	"github.com/troupe-mq/troupe/actors/broker/hooks"
 	"github.com/troupe-mq/troupe/actors/node"
 	"github.com/troupe-mq/troupe/actors/transport"
 	"github.com/troupe-mq/troupe/raft/metadata"
@@ -107,6 +109,16 @@ func TestEstablishedClusterIgnoresPing(t *testing.T) {
 	waitReady(t, b)
 }
 
+// callLog notes whether a node has logged that it ignores a node of another cluster.
+type callLog struct{ ignored atomic.Bool }
+
+func (l *callLog) Write(line []byte) (int, error) {
+	if strings.Contains(string(line), "ignoring a call from a node of another cluster") {
+		l.ignored.Store(true)
+	}
+	return len(line), nil
+}
+
 // A cluster has grown from node 1. After an outage, node 1 starts first, and without its volume.
 func TestSecondClusterStopsWhenOriginalReturns(t *testing.T) {
 	start := func(c broker.Config) *broker.Broker {
@@ -124,31 +136,54 @@ func TestSecondClusterStopsWhenOriginalReturns(t *testing.T) {
 	waitReady(t, first)
 	firstConfig.Control.Listen = first.Addresses().Control.Advertised
 
-	joinedConfig := newConfig(2, t.TempDir())
-	joinedConfig.Join = []string{firstConfig.Control.Listen}
-	joined := start(joinedConfig)
-	waitReady(t, joined)
-	awaitMetadata(t, first, joined)
-	stopBrokers(t, joined, first)
+	var joinedConfigs []broker.Config
+	var joined []*broker.Broker
+	for id := range metadata.NodeID(2) {
+		c := newConfig(2+id, t.TempDir())
+		c.Join = []string{firstConfig.Control.Listen}
+		b := start(c)
+		waitReady(t, b)
+
+		c.Control.Listen, c.Bulk.Listen = b.Addresses().Control.Advertised, b.Addresses().Bulk.Advertised
+		joinedConfigs = append(joinedConfigs, c)
+		joined = append(joined, b)
+	}
+	polltest.Until(t, "the added nodes can form a quorum", func() bool {
+		return len(hooks.Node(first).StopBlockers(t.Context(), 1)) == 0
+	})
+	awaitMetadata(t, first, joined[0], joined[1])
+	killBrokers(t, first, joined[0], joined[1])
 
 	unmountedConfig := firstConfig
 	unmountedConfig.DataDir = t.TempDir()
+	var calls callLog
+	unmountedConfig.Logger = slog.New(slog.NewTextHandler(&calls, nil))
 	unmounted := start(unmountedConfig)
 	waitReady(t, unmounted)
 	produceAndConsume(t, unmounted)
 
-	// Node 2 has no quorum, and node 1 is not in its peers.
-	joined = start(joinedConfig)
+	// Without a quorum, node 2 may be the leftover of a retired cluster.
+	joined[0] = start(joinedConfigs[0])
+	polltest.Until(t, "the node reacts to the call", func() bool {
+		return calls.ignored.Load() || unmounted.Err() != nil
+	})
+	if err := unmounted.Err(); err != nil {
+		stopBrokers(t, joined[0])
+		t.Fatalf("a caller without a quorum has stopped the node: %v", err)
+	}
+
+	joined[1] = start(joinedConfigs[1])
 	select {
 	case <-unmounted.Done():
 	case <-polltest.Context(t).Done():
-		stopBrokers(t, unmounted, joined)
+		stopBrokers(t, unmounted, joined[0], joined[1])
 		t.Fatal("the second cluster is still running")
 	}
-	stopBrokers(t, joined)
+	killBrokers(t, joined...)
 	const remedy = "troupe cluster replace 1"
-	if err := unmounted.Err(); err == nil || !strings.Contains(err.Error(), remedy) {
-		t.Errorf("got error %v, want the remedy", err)
+	if err := unmounted.Err(); err == nil || !strings.Contains(err.Error(), remedy) ||
+		!strings.Contains(err.Error(), "if the other cluster is obsolete, stop node") {
+		t.Errorf("got error %v, want both remedies", err)
 	}
 
 	// A service manager's restart must not serve clients, even if no other node is running.

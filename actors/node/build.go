@@ -319,6 +319,8 @@ func (b *builder) initMembership() error {
 		WatchCallers:     b.config.WatchCallers,
 		HasFixedPort:     hasFixedPort(b.config.Control.Listen),
 		AutoReplaceDisk:  b.config.AutoReplaceDisk,
+		ReadRestores:     b.env.ReadRestores,
+		WriteRestores:    b.env.WriteRestores,
 	})
 	b.register(component{
 		name: "membership", rpcs: b.members.RegisterRPCs,
@@ -377,6 +379,7 @@ func (b *builder) openTransport() error {
 		Origin:      b.nodeCtx.StartTime,
 		Security:    b.config.Security,
 		Callers:     b.members.CallerWatch(),
+		Copies:      b.members,
 	})
 	if err != nil {
 		return fmt.Errorf("create peer transport: %w", err)

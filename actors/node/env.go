@@ -22,6 +22,7 @@ import (
 	"github.com/troupe-mq/troupe/storage/badger/files"
 	"github.com/troupe-mq/troupe/storage/dirsync"
 	"github.com/troupe-mq/troupe/storage/objstore"
+	"github.com/troupe-mq/troupe/storage/restoremark"
 	"github.com/troupe-mq/troupe/storage/wal"
 )
 
@@ -47,6 +48,9 @@ type Env struct {
 	Bucket func(ctx context.Context, url string) (objstore.Bucket, error)
 	// DiskID, if set, returns a value that differs in a copy of the open store, or is empty.
 	DiskID func(Config) string
+	// ReadRestores and WriteRestores, if set, persist the restore record of a data directory.
+	ReadRestores  func(dir string) (restoremark.Record, error)
+	WriteRestores func(dir string, r restoremark.Record) error
 	// ProbeDisk, if set, replaces the write that measures disk latency. It blocks for one sync.
 	ProbeDisk func()
 	// ScratchFiles allows temporary files in the data directory. Otherwise, their data stays in memory.
@@ -113,7 +117,9 @@ func DefaultEnv() Env {
 		DialMirror: source.Dial,
 		DiskID:     func(c Config) string { return files.Identity(storeDir(c)) },
 
-		ScratchFiles: true,
+		ReadRestores:  restoremark.Read,
+		WriteRestores: restoremark.Write,
+		ScratchFiles:  true,
 	}
 }
 

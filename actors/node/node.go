@@ -80,8 +80,8 @@ func (n *Node) start() error {
 	// The registration is built after the transport has started, because it contains the ports that
 	// were actually bound.
 	nodeCtx.SetRegistration(n.registration())
-	for _, id := range nodeCtx.ConfiguredPeers() {
-		nodeCtx.Transport.SetPeer(id, nodeCtx.InitialMembers[id])
+	if err := n.local.members.ConnectToConfiguredPeers(); err != nil {
+		return err
 	}
 
 	n.lifecycle.start()

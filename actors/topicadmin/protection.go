@@ -18,9 +18,7 @@ import (
 // CompleteProtection extends set, a change of the overrides in current, with the values in effect
 // that the topic would otherwise inherit. It returns these values. It does nothing unless set
 // enables the protection, and fails if the nodes' defaults for these values differ.
-func CompleteProtection(
-	c Cluster, current map[string]string, set map[string]*string,
-) (map[string]string, *protocol.Error) {
+func CompleteProtection(c Cluster, current map[string]string, set map[string]*string) (map[string]string, *protocol.Error) {
 	if !configdef.IsProtected(metadata.MergeConfigs(nil, set, true)) {
 		return nil, nil
 	}

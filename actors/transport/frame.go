@@ -26,7 +26,7 @@ import (
 // depends on the kind:
 //
 //   - ping: reply address, up to an optional zero byte
-//   - pong: oldest protocol:1, build length:1, build; or empty
+//   - pong: oldest protocol:1, build length:1, build, optional restores:8; or empty
 //   - credit: session:8, bytes:8, busy:1
 //   - request: id:8, kind length:1, kind, address length:1, reply address, payload
 //   - response: id:8, failed:1, payload or error text

@@ -88,6 +88,10 @@ func (i *inbound) dispatchFrame(b []byte) error {
 		r.rejectIncompatible(p, f)
 		return nil
 	}
+	if r.isPongOfOtherCopy(p, &f) {
+		p.observeRejectedPong()
+		return nil
+	}
 	if p != nil {
 		if f.class == control {
 			if changed := p.observeControlFrame(f); changed {
@@ -262,7 +266,7 @@ func (r *GRPCTransport) sendPong(ping frame) {
 
 	f := r.newFrame(framePong, control, ping.from)
 	f.session = r.bootIDFor(ping.from)
-	r.sendReply(address, LocalVersion(r.options.Build).appendTo(f.newBuffer(0)))
+	r.sendReply(address, r.appendRestores(LocalVersion(r.options.Build).appendTo(f.newBuffer(0))))
 }
 
 // nonPeerBootIDBit is the only bit in which the two results of bootIDFor differ.

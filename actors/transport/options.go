@@ -42,6 +42,8 @@ type Options struct {
 	Security Security
 	// Callers, if not nil, observes all pings.
 	Callers *CallerWatch
+	// Copies, if not nil, rejects the nodes of other copies of the cluster.
+	Copies CopyFilter
 }
 
 const (

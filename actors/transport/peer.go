@@ -63,6 +63,13 @@ func (p *peer) observeControlFrame(f frame) bool {
 	return !wasConfirmed
 }
 
+// observeRejectedPong takes the peer down if another process has replaced it without a disconnect.
+func (p *peer) observeRejectedPong() {
+	if p.confirmed.Load() {
+		p.lost.Store(true)
+	}
+}
+
 func (p *peer) addressFor(class trafficClass) string {
 	if class == bulk {
 		return p.address.Bulk

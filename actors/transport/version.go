@@ -116,7 +116,5 @@ func (p *peer) observeIncompatible(kind frameKind, v Version) {
 	}
 
 	p.version.Store(&v)
-	if p.confirmed.Load() {
-		p.lost.Store(true) // The peer restarted with another build, and no disconnect was observed.
-	}
+	p.observeRejectedPong()
 }

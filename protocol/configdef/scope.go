@@ -21,7 +21,7 @@ const (
 	PerNode Scope = iota
 	// ClusterWide settings are registered and compared, but each node applies its own value.
 	ClusterWide
-	// ClusterAdvisory settings are like ClusterWide, but cannot delete, reject or expose data.
+	// ClusterAdvisory settings are like ClusterWide settings, but cannot delete, reject or expose data.
 	// A new node therefore receives replicas even if its value differs.
 	ClusterAdvisory
 	// ClusterLongest settings are limits on data. The largest value of all members applies.

@@ -131,6 +131,10 @@ type Node struct {
 	// ComparableText. A missing value is unknown, because an earlier build does not register it.
 	Settings map[string]string `json:"Settings,omitempty"`
 
+	// Restores is the number of times that the node's data directory was marked as restored. It
+	// distinguishes the registrations of a restored copy from those of its original.
+	Restores uint64 `json:"Restores,omitempty"`
+
 	// Features lists the supported levels. nil means baseFeatures.
 	Features map[string]LevelRange `json:"Features,omitempty"`
 

@@ -18,6 +18,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/transport"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/restoremark"
 )
 
 // Options configures a Node.
@@ -73,6 +74,8 @@ type Node struct {
 	onPanic      func(error) // ReportFatal, or nil if panics propagate
 	tasks        taskGroup
 
+	restores atomic.Pointer[restoremark.Record] // nil until loaded from disk
+
 	sawNoAuthorizer atomic.Bool // see AdoptedAuthorizer
 }
 
@@ -120,9 +123,10 @@ func New(o Options) *Node {
 // Image returns the latest metadata image applied by this node. It is never nil.
 func (n *Node) Image() *metadata.Image { return n.image.Load() }
 
-// SetImage publishes a metadata image and fires ImageChanged.
+// SetImage publishes a metadata image and fires ImageChanged. It removes inherited addresses, so
+// that no component can send a request or a client of a restored copy to the original cluster.
 func (n *Node) SetImage(i *metadata.Image) {
-	n.image.Store(i)
+	n.image.Store(n.WithoutInheritedAddresses(i))
 	n.ImageChanged.Fire()
 }
 
@@ -165,6 +169,7 @@ func (n *Node) Registration() (r metadata.Node) {
 	if p := n.registration.Load(); p != nil {
 		r = *p
 		r.Incarnation = n.Identity().Incarnation
+		r.Restores = n.Restores().Count
 	}
 	return r
 }

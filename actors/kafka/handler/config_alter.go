@@ -209,7 +209,7 @@ type configChange struct {
 	set                   map[string]*string          // a nil value removes the setting
 	precondition          metadata.ConfigPrecondition // nil if and only if replace is set
 	replace, validateOnly bool
-	// protectionReply receives the response to clusterinfo.ProtectionTag, or is nil without it.
+	// protectionReply receives the response to clusterinfo.ProtectionTag. It is nil without that tag.
 	protectionReply *kmsg.Tags
 }
 

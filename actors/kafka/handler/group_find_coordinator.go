@@ -185,6 +185,10 @@ func locateCoordinator(c *Call, keyType int8, key string) (metadata.Listener, me
 			"the %s's partition of %s currently has no leader", kind.keyName, kind.topic)
 	}
 
-	addr, _ := clientEndpoint(node, c.Listener)
+	addr, ok := clientEndpoint(node, c.Listener)
+	if !ok {
+		return metadata.Listener{}, -1, protocol.Errorf(kerr.CoordinatorNotAvailable,
+			"node %d has not registered its listeners yet", l.Node)
+	}
 	return addr, l.Node, nil
 }

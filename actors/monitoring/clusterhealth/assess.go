@@ -33,6 +33,8 @@ type Snapshot struct {
 	ForeignPeers []metadata.NodeID
 	// SeparatedPeers lists the members that have another history than this node.
 	SeparatedPeers []metadata.NodeID
+	// SeesRollback means that rolled-back disks may have cost the cluster its quorum.
+	SeesRollback bool
 	// Mismatches lists the configured or registered nodes that run an incompatible build.
 	Mismatches map[metadata.NodeID]Mismatch
 

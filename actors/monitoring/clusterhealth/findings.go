@@ -31,6 +31,10 @@ func (snap Snapshot) diagnose(c *Cluster) []diagnosis.Finding {
 		}
 
 		f := cause.finding()
+		if cause.Kind == NoCluster && snap.SeesRollback {
+			f.Remedies = slices.Insert(f.Remedies, 0, diagnosis.FullRestoreRemedy)
+		}
+
 		i, seen := index[f.Code]
 		if !seen {
 			i = len(all)
@@ -49,6 +53,7 @@ const maxEvidenceLines = 5
 
 func (snap Snapshot) evidence(c *Cluster) diagnosis.Cluster {
 	e := diagnosis.Cluster{Observer: int32(snap.Self), NoMetadataLeader: snap.MetaLeader < 0}
+	e.SeesRollback = snap.SeesRollback
 	for _, n := range c.Nodes {
 		outage := snap.Outages[n.ID]
 		node := diagnosis.Node{ID: int32(n.ID), Connected: n.Up, Downtime: outage.Duration, Stopped: outage.Graceful}

@@ -287,6 +287,37 @@ func TestEmptyDisksExplainStalledElections(t *testing.T) {
 	}
 }
 
+func TestMarkRestoredIsFirstRemedyOnlyWithoutQuorum(t *testing.T) {
+	for name, c := range map[string]struct {
+		prepare func(*Snapshot)
+		want    bool
+	}{
+		"two retired disks": {func(s *Snapshot) { s.SetEmptyDisks(map[metadata.NodeID]bool{2: true, 3: true}) }, true},
+		"one retired disk": {func(s *Snapshot) {
+			s.SetEmptyDisks(map[metadata.NodeID]bool{3: true})
+			s.SeesRollback = true
+		}, false},
+		"rejected nodes have exited": {func(s *Snapshot) {
+			s.Alive = func(id metadata.NodeID) bool { return id == 1 }
+			s.SeesRollback = true
+		}, true},
+		"two nodes are down": {func(s *Snapshot) { s.Alive = func(id metadata.NodeID) bool { return id == 1 } }, false},
+		"own disk is retired": {func(s *Snapshot) {
+			s.Image, s.Reports, s.SeesRollback = metadata.NewMachine().Image(), nil, true
+		}, true},
+	} {
+		s := newTestCluster(t)
+		c.prepare(&s.Snapshot)
+
+		findings := s.Assess().Findings
+
+		isFirst := strings.HasPrefix(findings[0].Remedies[0], "only if you restored every node")
+		if isNamed := strings.Contains(fmt.Sprint(findings), "mark-restored"); isNamed != c.want || isFirst != c.want {
+			t.Errorf("%s: got %+v, want mark-restored as the first remedy: %t", name, findings, c.want)
+		}
+	}
+}
+
 func TestAssessReportsPeerOfAnotherCluster(t *testing.T) {
 	s := newTestCluster(t)
 	s.ForeignPeers = []metadata.NodeID{4}

@@ -17,6 +17,7 @@ type Cluster struct {
 	// Voters are the metadata voters. If they are unknown, all nodes are assumed to vote.
 	Voters           []int32
 	NoMetadataLeader bool
+	SeesRollback     bool        // the observer has rejected a peer's data directory as rolled back
 	Partitions       []Partition // healthy partitions may be omitted
 }
 
@@ -162,6 +163,9 @@ func (c Cluster) diagnoseQuorum() Finding {
 		f = f.withEvidence("partitions without a reachable quorum: %s", List(offline))
 	}
 
+	if c.SeesRollback || slices.ContainsFunc(missing, c.hasEmptyDisk) {
+		f.Remedies = slices.Insert(f.Remedies, 0, FullRestoreRemedy)
+	}
 	if down := slices.DeleteFunc(slices.Clone(missing), c.hasEmptyDisk); len(down) > 0 {
 		f = f.withRemedy("start %s, or restore the network between the nodes", nodeList(down))
 	}
@@ -181,6 +185,11 @@ func (c Cluster) diagnoseQuorum() Finding {
 		return f.withRemedy("only if %s permanently lost their disks, follow %s", nodeList(missing), quorumLossGuide)
 	}
 }
+
+// FullRestoreRemedy recovers a cluster whose disks were all restored from different times. After a
+// partial restore it can lose records, so only a node without a quorum may offer it.
+const FullRestoreRemedy = "only if you restored every node from a backup or snapshot, stop all nodes and run " +
+	"troupe storage mark-restored on each"
 
 const quorumLossGuide = "the section on permanent quorum loss in " +
 	"https://github.com/troupe-mq/troupe/blob/main/docs/guides/backup.md"

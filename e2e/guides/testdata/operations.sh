@@ -43,6 +43,7 @@ await_metadata
 @run deployment as_billing()
 expect '^hello$'
 @fail deployment topic create forbidden
+@run deployment bootstrap.enabled
 expect TOPIC_AUTHORIZATION_FAILED
 
 # Upgrade. The rolling restart also enables delegation tokens.

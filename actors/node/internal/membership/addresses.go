@@ -8,6 +8,68 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
+// ConnectToConfiguredPeers starts to dial the initial members. The node's registration must be set,
+// and its metadata replica must not be open yet.
+func (m *Manager) ConnectToConfiguredPeers() error {
+	// The metadata replica reports any corruption when it opens.
+	stored, _ := m.StoredImage()
+	if stored == nil {
+		stored = &metadata.Image{}
+	}
+
+	if err := m.recordMove(stored.Nodes[m.nodeCtx.ID]); err != nil {
+		return err
+	}
+	m.storedNodes.Store(new(m.nodeCtx.WithoutInheritedAddresses(stored).Nodes))
+
+	for _, id := range m.nodeCtx.ConfiguredPeers() {
+		m.nodeCtx.Transport.SetPeer(id, m.nodeCtx.InitialMembers[id])
+	}
+	return nil
+}
+
+// startupNodes returns the registrations with which the node has started.
+func (m *Manager) startupNodes() map[metadata.NodeID]*metadata.Node {
+	if nodes := m.storedNodes.Load(); nodes != nil {
+		return *nodes
+	}
+	return nil
+}
+
+// registeredNode returns a node's registration, or nil. Unlike the image, it is also available
+// before the metadata replica has opened.
+func (m *Manager) registeredNode(id metadata.NodeID) *metadata.Node {
+	if nodes := m.nodeCtx.Image().Nodes; len(nodes) > 0 {
+		return nodes[id]
+	}
+	return m.startupNodes()[id]
+}
+
+// memberAddress returns a node's registered control address, or its configured address if it is not
+// registered. It is empty if neither exists, or if the registration is inherited.
+func (m *Manager) memberAddress(id metadata.NodeID) string {
+	if registered := m.registeredNode(id); registered != nil {
+		return registered.Control
+	}
+	return m.nodeCtx.InitialMembers[id].Control
+}
+
+// isAtUnregisteredAddress reports whether a node is known, and runs at another address than its
+// memberAddress.
+func (m *Manager) isAtUnregisteredAddress(id metadata.NodeID, address string) bool {
+	_, isConfigured := m.nodeCtx.InitialMembers[id]
+	return (isConfigured || m.registeredNode(id) != nil) && address != m.memberAddress(id)
+}
+
+// connectToRegistered dials a node's registered address, unless the registration is inherited.
+func (m *Manager) connectToRegistered(node *metadata.Node) {
+	// A peer omits the addresses that are inherited according to its own record.
+	isOmitted := node.Control == "" && m.nodeCtx.Restores().Count > 0
+	if !m.nodeCtx.IsInherited(node) && !isOmitted {
+		m.nodeCtx.Transport.SetPeer(node.ID, transport.Address{Control: node.Control, Bulk: node.Bulk})
+	}
+}
+
 // unreachableCounts counts the consecutive checks in which each initial member was unreachable.
 type unreachableCounts map[metadata.NodeID]int
 
@@ -30,7 +92,7 @@ func (m *Manager) alternatePeerAddresses(unreachable unreachableCounts) {
 		unreachable[id]++
 		switch unreachable[id] % (2 * checksPerAddress) {
 		case checksPerAddress:
-			m.nodeCtx.Transport.SetPeer(id, transport.Address{Control: node.Control, Bulk: node.Bulk})
+			m.connectToRegistered(node)
 		case 0:
 			if a := m.nodeCtx.InitialMembers[id]; !m.isAddressReused(image, a) {
 				m.nodeCtx.Transport.SetPeer(id, a)

@@ -11,11 +11,13 @@ import (
 	"github.com/troupe-mq/troupe/actors/component/nodectx"
 	"github.com/troupe-mq/troupe/actors/component/rpc"
 	"github.com/troupe-mq/troupe/actors/monitoring/clusterhealth"
+	"github.com/troupe-mq/troupe/actors/monitoring/diagnosis"
 	"github.com/troupe-mq/troupe/actors/node/internal/replicamgr"
 	"github.com/troupe-mq/troupe/actors/replica"
 	"github.com/troupe-mq/troupe/actors/transport"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/restoremark"
 )
 
 // joinRequest is the JSON request to join an existing cluster or to replace a lost metadata
@@ -35,6 +37,9 @@ type joinRequest struct {
 	// ReplaceDisk requests that this empty disk replaces the node's registered disk, if it has one.
 	ReplaceDisk bool `json:"ReplaceDisk,omitempty"`
 }
+
+// hasNewDisk reports whether the node's disk has never belonged to a cluster.
+func (r joinRequest) hasNewDisk() bool { return r.BootstrapMembers == nil && r.RetiredIncarnation == 0 }
 
 // declaresLost reports whether the request declares the disk of the registered node lost.
 // registered is nil for a new node.
@@ -58,6 +63,10 @@ type joinResponse struct {
 	// OtherCluster means that the responder and the node's disk belong to different clusters. Either can
 	// be at fault: a responder that lost its disk may have formed a second cluster.
 	OtherCluster bool `json:"OtherCluster,omitempty"`
+	// LacksQuorum means that a retired disk must wait, because the responder has no metadata quorum.
+	LacksQuorum bool `json:"LacksQuorum,omitempty"`
+	// Restores is the responder's restore record, which an admitted node adopts.
+	Restores restoremark.Record `json:"Restores,omitzero"`
 }
 
 const (
@@ -90,6 +99,15 @@ func (m *Manager) admitNode(_ metadata.NodeID, req joinRequest) (joinResponse, e
 			req.Node.ID, m.nodeCtx.ID, m.nodeCtx.Image().ClusterID)}, nil
 	case m.nodeCtx.Image().ClusterID == "" || self.BootstrapMembers == nil:
 		return joinResponse{RetryReason: "the cluster has not formed yet"}, nil
+	}
+
+	if req.hasNewDisk() {
+		req.Node.Restores = m.nodeCtx.Restores().Count
+	} else if err := m.checkJoinerIsSameCopy(req.Node); err != nil {
+		return joinResponse{OtherCluster: true, RetryReason: err.Error()}, nil
+	}
+
+	switch {
 	case len(m.nodeCtx.Separations()) > 0:
 		// A retired disk discards its data when it is admitted, and a new disk could connect both
 		// sides.
@@ -101,7 +119,11 @@ func (m *Manager) admitNode(_ metadata.NodeID, req joinRequest) (joinResponse, e
 	}
 
 	commands, retryReason := m.admissionCommands(req)
-	if retryReason != "" {
+	switch {
+	case retryReason != "" && req.RetiredIncarnation != 0 && !m.reachesMetaQuorum():
+		return joinResponse{LacksQuorum: true, RetryReason: fmt.Sprintf("node %d has no quorum: %s; otherwise, %s",
+			m.nodeCtx.ID, diagnosis.FullRestoreRemedy, retryReason)}, nil
+	case retryReason != "":
 		return joinResponse{RetryReason: retryReason}, nil
 	}
 
@@ -118,7 +140,7 @@ func (m *Manager) admitNode(_ metadata.NodeID, req joinRequest) (joinResponse, e
 	}
 
 	image := m.nodeCtx.Image()
-	resp := joinResponse{BootstrapMembers: self.BootstrapMembers, Meta: image.Meta}
+	resp := joinResponse{BootstrapMembers: self.BootstrapMembers, Meta: image.Meta, Restores: m.nodeCtx.Restores()}
 	for _, id := range slices.Sorted(maps.Keys(image.Nodes)) {
 		resp.Nodes = append(resp.Nodes, image.Nodes[id])
 	}
@@ -130,6 +152,10 @@ func (m *Manager) admitNode(_ metadata.NodeID, req joinRequest) (joinResponse, e
 func (m *Manager) admissionCommands(req joinRequest) (commands []metadata.Command, retryReason string) {
 	i := m.nodeCtx.Image()
 	if existing := i.Nodes[req.Node.ID]; req.declaresLost(existing) {
+		if m.nodeCtx.IsInherited(existing) {
+			return nil, fmt.Sprintf("node %d has not registered since the cluster was restored: if its data is lost, "+
+				"run troupe cluster replace %[1]d", existing.ID)
+		}
 		if !m.respondsAt(existing.Control, req.Node.Incarnation) {
 			return nil, fmt.Sprintf("the empty node does not respond at %s, where node %d is registered: check "+
 				"node.id, or run troupe cluster replace %[2]d if its address has changed", existing.Control, existing.ID)
@@ -209,14 +235,13 @@ func (m *Manager) assignedMetaReplica(resp joinResponse) (metadata.PlacedReplica
 // newJoinRequest builds this node's join request. lost is the lost metadata replica, or 0.
 func (m *Manager) newJoinRequest(lost storage.ReplicaID) joinRequest {
 	id := m.nodeCtx.Identity()
-	isUnusedDisk := id.BootstrapMembers == nil && id.RetiredIncarnation == 0
 	return joinRequest{
 		Node:               m.nodeCtx.Registration(),
 		RunID:              id.Run.ID,
 		BootstrapMembers:   id.BootstrapMembers,
 		RetiredIncarnation: id.RetiredIncarnation,
 		LostMetaReplica:    lost,
-		ReplaceDisk:        m.AutoReplaceDisk && isUnusedDisk,
+		ReplaceDisk:        m.AutoReplaceDisk && m.isDiskNew(),
 	}
 }
 
@@ -240,6 +265,8 @@ func (m *Manager) requestJoinWithRetry(lost storage.ReplicaID) (joinResponse, er
 
 	for {
 		resp, err := m.requestJoin(req)
+		m.joinLacksQuorum.Store(resp.LacksQuorum)
+
 		var rejected *transport.RemoteError
 		switch {
 		case errors.As(err, &rejected):
@@ -263,12 +290,12 @@ func (m *Manager) requestJoinWithRetry(lost storage.ReplicaID) (joinResponse, er
 }
 
 // requestJoin tries each seed once, until one accepts or permanently rejects the request. It returns
-// the response of another cluster only if no other seed responded.
+// the response of another cluster only if no other seed responded. The lack of a quorum takes
+// precedence over other reasons for a retry, because it names their remedy.
 func (m *Manager) requestJoin(req joinRequest) (resp joinResponse, err error) {
-	responded := false
-	rejected := false
+	var responded, accepted, rejected bool
 	var failed []int
-	var foreign joinResponse
+	var foreign, withoutQuorum joinResponse
 	for i, send := range m.seeds() {
 		ctx, end := m.joinTimeouts.Begin(m.nodeCtx.Context, m.nodeCtx, i, joinTimeout)
 		got, callErr := joinRPC.CallWith(req, func(body []byte) ([]byte, error) { return send(ctx, body) })
@@ -283,7 +310,10 @@ func (m *Manager) requestJoin(req joinRequest) (resp joinResponse, err error) {
 		if err != nil {
 			failed = append(failed, i)
 		}
-		accepted := err == nil && resp.RetryReason == ""
+		if resp.LacksQuorum {
+			withoutQuorum = resp
+		}
+		accepted = err == nil && resp.RetryReason == ""
 		rejected = errors.As(err, new(*transport.RemoteError))
 		if accepted || rejected {
 			break
@@ -296,7 +326,11 @@ func (m *Manager) requestJoin(req joinRequest) (resp joinResponse, err error) {
 		}
 	}
 
-	if foreign.OtherCluster && !responded && !rejected {
+	switch {
+	case accepted || rejected:
+	case withoutQuorum.LacksQuorum:
+		return withoutQuorum, nil
+	case foreign.OtherCluster && !responded:
 		return foreign, nil
 	}
 	return resp, err
@@ -314,7 +348,7 @@ func (m *Manager) seeds() (all []seedCallFunc) {
 	}
 	for _, addr := range m.Join {
 		all = append(all, func(ctx context.Context, body []byte) ([]byte, error) {
-			return m.nodeCtx.Transport.CallAddress(ctx, addr, joinRPC.Name, body)
+			return m.callAddress(ctx, addr, joinRPC.Name, body)
 		})
 	}
 	return all
@@ -323,12 +357,15 @@ func (m *Manager) seeds() (all []seedCallFunc) {
 // applyJoinResponse connects to the listed nodes, creates the metadata replica if needed, and
 // persists the cluster's identity.
 func (m *Manager) applyJoinResponse(resp joinResponse) (metadata.PlacedReplica, error) {
+	if err := m.adoptRestores(resp.Restores); err != nil {
+		return metadata.PlacedReplica{}, err
+	}
+
 	id := *m.nodeCtx.Identity()
 	for _, node := range resp.Nodes {
 		if node.ID != m.nodeCtx.ID {
-			address := transport.Address{Control: node.Control, Bulk: node.Bulk}
-			m.nodeCtx.Transport.SetPeer(node.ID, address)
-			m.peerAddrs[node.ID] = address
+			m.connectToRegistered(node)
+			m.peerAddrs[node.ID] = transport.Address{Control: node.Control, Bulk: node.Bulk}
 		}
 	}
 
@@ -396,7 +433,7 @@ func (m *Manager) connectToListedPeers(nodes []*metadata.Node) {
 	for _, other := range nodes {
 		_, configured := m.nodeCtx.InitialMembers[other.ID]
 		if other.ID != m.nodeCtx.ID && !configured && !m.nodeCtx.Transport.Up(other.ID) {
-			m.nodeCtx.Transport.SetPeer(other.ID, transport.Address{Control: other.Control, Bulk: other.Bulk})
+			m.connectToRegistered(other)
 		}
 	}
 }

@@ -30,9 +30,14 @@ type handshake struct {
 	// RemovedIncarnation, in a request, notifies the receiver that this disk incarnation is no
 	// longer a member. Zero means unset.
 	RemovedIncarnation uint64 `json:"RemovedIncarnation,omitempty"`
-	// ReceiverIsMember, in a request, means that the sender's metadata lists the receiver's node ID.
-	// A node that only has the receiver in peers or join does not set it.
+	// ReceiverIsMember, in a request, means that the sender's current metadata lists the receiver's
+	// node ID. A node that only has the receiver in peers or join does not set it.
 	ReceiverIsMember bool `json:"ReceiverIsMember,omitempty"`
+	// HasQuorum, in a request, means that the sender knows a metadata leader. Otherwise, its
+	// metadata can be of any age, and its cluster may no longer exist.
+	HasQuorum bool `json:"HasQuorum,omitempty"`
+	// Restores is the number of times that the sender's data directory was marked as restored.
+	Restores uint64 `json:"Restores,omitempty"`
 	// Features lists the feature levels that the sender supports.
 	Features map[string]metadata.LevelRange `json:"Features,omitempty"`
 	// Control and Bulk are the sender's advertised peer addresses.
@@ -148,6 +153,9 @@ func checkCompatible(self, other handshake) error {
 func (h *handshake) isForeignTo(initialMembers map[metadata.NodeID]uint64) bool {
 	return h.BootstrapMembers != nil && initialMembers != nil && !maps.Equal(h.BootstrapMembers, initialMembers)
 }
+
+// hasNewDisk reports whether the sender's disk has never belonged to a cluster.
+func (h *handshake) hasNewDisk() bool { return h.BootstrapMembers == nil && !h.Retired }
 
 // isJoinedPeerOf reports whether the sender has no peer list and belongs to a cluster with the
 // given initial member. Such a node runs with `join`, because it joined later or an initial member

@@ -44,6 +44,6 @@ func (m *Manager) errCalledAsMember(c *transport.Caller) error {
 	return fmt.Errorf("cannot form a new cluster: the data directory %s is empty, but node %d at %q expects "+
 		"member %d of its cluster at this address: check data.dir, its mount, node.id and peers; if the data is lost, "+
 		"run troupe cluster replace %[4]d on that cluster, then start this node with %[3]q in join; for a separate "+
-		"cluster, use another control address",
+		"cluster, stop node %[2]d if it is obsolete, or use another control address",
 		m.Dir, c.Node, c.Address, c.Expected)
 }

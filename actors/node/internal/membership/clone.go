@@ -60,19 +60,9 @@ func (m *Manager) compareRuns(node metadata.NodeID, running handshake, incarnati
 	return cloneVerdict{Clone: true, OtherIsMember: isRegistered && m.peerRuns.isCurrent(node, running.RunID)}
 }
 
-// memberAddress returns a node's registered control address, or its configured address if the image
-// lacks the node, as it does during startup. It is empty if neither exists.
-func (m *Manager) memberAddress(node metadata.NodeID) string {
-	if registered := m.nodeCtx.Image().Nodes[node]; registered != nil {
-		return registered.Control
-	}
-	return m.nodeCtx.InitialMembers[node].Control
-}
-
 // isMovedRun reports whether a run is not recorded yet, and has another address than the member.
 func (m *Manager) isMovedRun(node metadata.NodeID, req runCheckRequest) bool {
-	address := m.memberAddress(node)
-	return address != "" && address != req.Control && !m.peerRuns.isCurrent(node, req.Report.ID)
+	return m.isAtUnregisteredAddress(node, req.Control) && !m.peerRuns.isCurrent(node, req.Report.ID)
 }
 
 // memberProbeTimeout lets a rolled-back node receive its result before its own request times out,
@@ -100,9 +90,7 @@ func (m *Manager) checkMovedRun(node metadata.NodeID, report runReport) (v clone
 	// a connection. The copy is rejected in either case, but a clone need not retire its disk.
 	ctx, cancel := m.nodeCtx.Timeout(m.nodeCtx.Context, memberProbeTimeout)
 	defer cancel()
-	running, err := handshakeRPC.CallWith(m.newHandshake(), func(body []byte) ([]byte, error) {
-		return m.nodeCtx.Transport.CallAddress(ctx, m.memberAddress(node), handshakeRPC.Name, body)
-	})
+	running, err := m.callHandshake(ctx, m.memberAddress(node), m.newHandshake())
 	if err != nil {
 		return cloneVerdict{}, rollback
 	}
@@ -183,7 +171,7 @@ func (m *Manager) failIfClone(caller transport.DirectCaller) {
 }
 
 // knownAddresses returns the join addresses, and the configured and registered control addresses of
-// the peers.
+// the peers, except those that may lead to the original of a restored copy.
 func (m *Manager) knownAddresses() []string {
 	addresses := slices.Clone(m.Join)
 	for _, id := range m.nodeCtx.ConfiguredPeers() {
@@ -196,5 +184,5 @@ func (m *Manager) knownAddresses() []string {
 	}
 
 	slices.Sort(addresses)
-	return slices.Compact(addresses)
+	return slices.DeleteFunc(slices.Compact(addresses), m.mayLeadToOriginal)
 }

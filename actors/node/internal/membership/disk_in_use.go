@@ -65,6 +65,19 @@ func (m *Manager) probeDisk(ctx context.Context, q diskQuery) bool {
 	return other.Incarnation == q.Incarnation
 }
 
+// reachesMetaQuorum reports whether a majority of the metadata voters are live members. Unlike the
+// presence of a leader, this does not change during an election.
+func (m *Manager) reachesMetaQuorum() bool {
+	meta := m.nodeCtx.Image().Meta
+	if meta == nil {
+		return false
+	}
+
+	voters := meta.CurrentVoters()
+	isDown := func(r metadata.Replica) bool { return !m.IsLiveMember(r.Node) }
+	return len(slices.DeleteFunc(slices.Clone(voters), isDown)) > len(voters)/2
+}
+
 // IsLiveMember reports whether a node is the local node, or a responsive peer with a verified disk.
 func (m *Manager) IsLiveMember(id metadata.NodeID) bool {
 	return id == m.nodeCtx.ID || (m.nodeCtx.Alive(id) && m.verified.Has(id))

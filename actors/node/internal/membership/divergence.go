@@ -20,9 +20,9 @@ import (
 
 var errSeparated = errors.New("the nodes have seen different histories of a data directory")
 
-// checkHistories returns errSeparated if a peer has seen another history than this node. remote
-// holds the peer's records.
-func (m *Manager) checkHistories(peer storage.Disk, remote runRecords) error {
+// checkHistories returns errSeparated if a peer has seen another history than this node. address is
+// the peer's control address, or empty if it is unknown. remote holds the peer's records.
+func (m *Manager) checkHistories(peer storage.Disk, address string, remote runRecords) error {
 	separations := m.nodeCtx.Identity().Separations
 	if slices.ContainsFunc(separations, func(s storage.Separation) bool { return s.Peer == peer && !s.LogsAgreed() }) {
 		return errSeparated
@@ -34,21 +34,31 @@ func (m *Manager) checkHistories(peer storage.Disk, remote runRecords) error {
 		switch {
 		case !s.LogsAgreed():
 		case s.RolledBack == peer:
-			return m.separate(peer, peer)
+			return m.separate(peer, address, peer)
 		case s.RolledBack.Incarnation == local[s.RolledBack.Node].Latest.Incarnation:
 			delete(local, s.RolledBack.Node)
 		}
 	}
 
 	if rolledBack, isForked := findFork(local, remote); isForked {
-		return m.separate(peer, rolledBack)
+		return m.separate(peer, address, rolledBack)
 	}
 	return nil
 }
 
 // separate stops the exchange with a peer permanently, and returns errSeparated. The decision is
 // persisted, because its evidence ends when the rolled-back disk is replaced or restarts too often.
-func (m *Manager) separate(peer, rolledBack storage.Disk) error {
+func (m *Manager) separate(peer storage.Disk, address string, rolledBack storage.Disk) error {
+	// Such a run can belong to a copy of the cluster. The separation would also apply to the member,
+	// which has the same incarnation.
+	if address != "" && m.isAtUnregisteredAddress(peer.Node, address) {
+		if m.waitLog.Allow(m.nodeCtx.Now(), "other history", copyLogInterval) {
+			m.nodeCtx.Log.Warn("ignoring a process at an unregistered address that has seen another history of a "+
+				"data directory", "peer", peer.Node, "address", address, "rolled_back", rolledBack.Node)
+		}
+		return errSeparated
+	}
+
 	m.identified.Set(peer.Node, false)
 	m.verified.Set(peer.Node, false)
 	m.nodeCtx.Log.Error("peer has seen another history of a rolled-back data directory; not exchanging messages "+

@@ -10,8 +10,8 @@ import (
 // A node that starts once without peers, without its volume, or with the volume of a one-node
 // cluster has a quorum by itself, and would serve clients next to the cluster that it belongs to. A
 // mismatch does not show which side is wrong, so a node exits only if its cluster never had another
-// member, and either its own configuration names a different cluster or such a cluster calls it as
-// a member. In all other cases, it reports the peer.
+// member, and either its own configuration names a different cluster or such a cluster has a quorum
+// and calls it as a member. In all other cases, it reports the peer.
 
 // SecondClusterError is the fatal error of a one-node cluster whose node is a member of another
 // cluster.
@@ -25,7 +25,8 @@ func (e SecondClusterError) Error() string {
 	return fmt.Sprintf("the data directory %s belongs to another cluster than node %d at %q, which has this node "+
 		"as its member %d: the directory holds the one-node cluster %s, and retains its records; check data.dir and "+
 		"its mount; if the member's data is lost, move the directory aside, run troupe cluster replace %[4]d on the "+
-		"other cluster, then start this node with %[3]q in join",
+		"other cluster, then start this node with %[3]q in join; if the other cluster is obsolete, stop node %[2]d "+
+		"and its peers instead, and delete the file SECOND-CLUSTER in the directory",
 		e.dir, e.caller.Node, e.caller.Control, e.self, e.clusterID)
 }
 
@@ -36,10 +37,18 @@ func (m *Manager) ForeignPeers() []metadata.NodeID {
 	})
 }
 
-// recordForeignCaller records the sender of a handshake if it belongs to another cluster that has
-// this node as a member.
+// recordForeignCaller records the sender of a handshake if it belongs to another cluster that has a
+// quorum, and this node as a member.
 func (m *Manager) recordForeignCaller(other handshake) {
-	if !m.HasFixedPort || !other.ReceiverIsMember || !other.isForeignTo(m.nodeCtx.Identity().BootstrapMembers) {
+	if !m.HasFixedPort || !other.isForeignTo(m.nodeCtx.Identity().BootstrapMembers) {
+		return
+	}
+
+	if !other.ReceiverIsMember || !other.HasQuorum {
+		if m.waitLog.Allow(m.nodeCtx.Now(), "foreign caller", copyLogInterval) {
+			m.nodeCtx.Log.Warn("ignoring a call from a node of another cluster; stop it if its cluster is obsolete, "+
+				"or else check data.dir, peers and join of both nodes", "peer", other.Node, "address", other.Control)
+		}
 		return
 	}
 

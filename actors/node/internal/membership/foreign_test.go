@@ -94,12 +94,14 @@ func TestStandaloneFailsWhenCalledAsMember(t *testing.T) {
 	for name, c := range map[string]struct {
 		callerCluster incarnations
 		notListed     bool // the caller's metadata lacks node 1
+		noQuorum      bool
 		randomPort    bool
 		change        func(*metadata.Image)
 		wantFail      bool
 	}{
 		"member of another cluster": {callerCluster: other, wantFail: true},
 		"only in peers or join":     {callerCluster: other, notListed: true},
+		"leftover node":             {callerCluster: other, noQuorum: true},
 		"caller without a cluster":  {},
 		"caller that has joined":    {callerCluster: alone},
 		"reused port":               {callerCluster: other, randomPort: true},
@@ -121,7 +123,9 @@ func TestStandaloneFailsWhenCalledAsMember(t *testing.T) {
 		}
 		m.nodeCtx.SetImage(image)
 
-		call := handshake{Node: 2, BootstrapMembers: c.callerCluster, ReceiverIsMember: !c.notListed}
+		call := handshake{
+			Node: 2, BootstrapMembers: c.callerCluster, ReceiverIsMember: !c.notListed, HasQuorum: !c.noQuorum,
+		}
 		if _, err := m.handleHandshake(2, call); err != nil {
 			t.Fatal(err)
 		}

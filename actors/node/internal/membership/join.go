@@ -16,6 +16,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/transport"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/restoremark"
 )
 
 const (
@@ -145,6 +146,7 @@ func (m *Manager) newHandshake() handshake {
 		Peers:            formatPeerList(m.nodeCtx.InitialMembers),
 		BootstrapMembers: id.BootstrapMembers,
 		Retired:          id.RetiredIncarnation != 0,
+		Restores:         self.Restores,
 		Features:         metadata.Features,
 		Control:          self.Control,
 		Bulk:             self.Bulk,
@@ -179,6 +181,9 @@ func (m *Manager) agreeOnInitialMembers() (map[metadata.NodeID]uint64, error) {
 		mustListen := formsCluster && !hasListened && caller == nil
 		if formsCluster && !mustListen {
 			if err := m.authorizeBootstrap(decision.initialMembers, caller); err != nil {
+				return nil, err
+			}
+			if err := m.adoptRestores(restoremark.Record{}); err != nil {
 				return nil, err
 			}
 		}
@@ -256,21 +261,31 @@ func (m *Manager) handshakeAddresses(addresses []string) map[string]*handshake {
 func (m *Manager) handshakeAddress(address string, self handshake) (handshake, error) {
 	ctx, end := m.seedTimeouts.Begin(m.nodeCtx.Context, m.nodeCtx, address, handshakeTimeout)
 	defer end()
-	return handshakeRPC.CallWith(self, func(body []byte) ([]byte, error) {
-		return m.nodeCtx.Transport.CallAddress(ctx, address, handshakeRPC.Name, body)
+	return m.callHandshake(ctx, address, self)
+}
+
+// callHandshake sends a handshake to a control address. It fails for a node of another copy.
+func (m *Manager) callHandshake(ctx context.Context, address string, self handshake) (handshake, error) {
+	other, err := handshakeRPC.CallWith(self, func(body []byte) ([]byte, error) {
+		return m.callAddress(ctx, address, handshakeRPC.Name, body)
 	})
+	if err != nil {
+		return handshake{}, err
+	}
+	return other, m.checkSenderIsSameCopy(other)
 }
 
 // handshakeRPC exchanges node and cluster identities.
 var handshakeRPC = rpc.Method[handshake, handshake]{Name: "handshake", AllowUnverified: true}
 
 func (m *Manager) handshakePeer(peer metadata.NodeID, self handshake) (handshake, bool) {
-	self.ReceiverIsMember = m.nodeCtx.Image().Nodes[peer] != nil
+	self.HasQuorum = m.nodeCtx.MetaLeader() >= 0
+	self.ReceiverIsMember = self.HasQuorum && m.nodeCtx.Image().Nodes[peer] != nil
 
 	ctx, end := m.handshakeTimeouts.Begin(m.nodeCtx.Context, m.nodeCtx, peer, handshakeTimeout)
 	defer end()
 	h, err := handshakeRPC.Call(ctx, m.nodeCtx.Transport, peer, self)
-	return h, err == nil
+	return h, err == nil && m.checkSenderIsSameCopy(h) == nil
 }
 
 // bootstrapMeta writes the metadata replica and then persists the initial members. After a crash in

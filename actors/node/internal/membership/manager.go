@@ -20,6 +20,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/transport"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/restoremark"
 )
 
 // Options holds the dependencies of a Manager.
@@ -47,6 +48,9 @@ type Options struct {
 	HasFixedPort bool
 	// AutoReplaceDisk lets an empty disk replace the registered disk once DiskLossBlocker allows it.
 	AutoReplaceDisk bool
+	// ReadRestores and WriteRestores are described in node.Env.
+	ReadRestores  func(dir string) (restoremark.Record, error)
+	WriteRestores func(dir string, r restoremark.Record) error
 }
 
 // Manager manages this node's cluster membership. Its methods are safe for concurrent use unless
@@ -59,6 +63,7 @@ type Manager struct {
 	verified, verifying nodectx.NodeSet // peers with completed and in-progress verification
 	identified          nodectx.NodeSet // peers that are neither disconnected nor separated since their handshake
 	foreign             nodectx.NodeSet // peers whose last handshake was from another cluster
+	rolledBack          nodectx.NodeSet // peers that were rejected as rolled back, and not verified since
 	unverified          unverifiedQueue // RPCs from peers that are not verified yet
 	peerRuns            peerRuns
 	announcedPeers      announcedPeers
@@ -77,6 +82,13 @@ type Manager struct {
 	recordVersion uint64     // store version after the last record update or noted write; guarded by recordMu
 	otherWriteAt  time.Time  // when a write other than a record update was last noted; guarded by recordMu
 
+	restoresMu sync.Mutex // serializes updates of the restore record
+	// otherCopies maps the control addresses that probeCopy has rejected to their errors.
+	otherCopies sync.Map
+	// storedNodes holds the registrations with which the node has started, without inherited
+	// addresses. It is nil if they are unknown. The map is read-only.
+	storedNodes atomic.Pointer[map[metadata.NodeID]*metadata.Node]
+
 	// callers is set by LoadIdentity. It is nil unless the node listens for callers before a
 	// bootstrap.
 	callers *transport.CallerWatch
@@ -94,7 +106,9 @@ type Manager struct {
 	waitLog      logthrottle.Keyed // throttles the messages about continuing waits
 	// lastJoinError is the error of the last join attempt, or nil if it succeeded.
 	lastJoinError atomic.Pointer[string]
-	sawMetaLeader atomic.Bool // a metadata leader was known at some point in this run
+	// joinLacksQuorum is set while a member without a metadata quorum defers the join request.
+	joinLacksQuorum atomic.Bool
+	sawMetaLeader   atomic.Bool // a metadata leader was known at some point in this run
 
 	removed     chan struct{} // closed once the node was removed from the cluster
 	markRemoved func()        // closes removed; idempotent
@@ -143,6 +157,10 @@ func (m *Manager) LoadIdentity() error {
 			"the data directory %s belongs to node %d, but this node is %d: check node.id and data.dir; "+
 				"to start a new node, use an empty directory",
 			m.Dir, id.NodeID, m.nodeCtx.ID)
+	}
+
+	if err := m.loadRestores(); err != nil {
+		return err
 	}
 
 	m.assignNextRun(&id)

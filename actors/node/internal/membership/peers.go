@@ -18,6 +18,8 @@ type peerAddresses map[metadata.NodeID]transport.Address
 // up, so that it learns of its removal. A node that is absent but not marked as removed is
 // retained, because the image may still be empty. Only the reconciliation goroutine may call it.
 func (m *Manager) UpdatePeers(i *metadata.Image) {
+	m.learnRegistrations(i)
+
 	for _, id := range slices.Sorted(maps.Keys(i.Nodes)) {
 		node := i.Nodes[id]
 		a := transport.Address{Control: node.Control, Bulk: node.Bulk}
@@ -25,7 +27,7 @@ func (m *Manager) UpdatePeers(i *metadata.Image) {
 		_, configured := m.nodeCtx.InitialMembers[id]
 		isConfiguredAddressInUse := configured && !known
 		if id != m.nodeCtx.ID && before != a && !isConfiguredAddressInUse {
-			m.nodeCtx.Transport.SetPeer(id, a)
+			m.connectToRegistered(node)
 		}
 		m.peerAddrs[id] = a
 	}
@@ -111,6 +113,10 @@ const removalCheckInterval = 2 * time.Second
 // handleHandshake serves handshakeRPC.
 func (m *Manager) handleHandshake(from metadata.NodeID, other handshake) (handshake, error) {
 	self := m.newHandshake()
+	if isOtherCopy := m.checkSenderIsSameCopy(other) != nil; isOtherCopy {
+		return self, nil // The sender finds the difference in the response.
+	}
+
 	if self.BootstrapMembers == nil && !m.isJoinOnly() && checkCompatible(self, other) != nil {
 		m.nodeCtx.Log.Error("rejected node with a different peer list", "error", errPeerListMismatch(self, other))
 	}

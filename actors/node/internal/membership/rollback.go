@@ -14,7 +14,6 @@ import (
 	"github.com/troupe-mq/troupe/actors/component/nodectx"
 	"github.com/troupe-mq/troupe/actors/component/rpc"
 	"github.com/troupe-mq/troupe/actors/node/internal/replicamgr"
-	"github.com/troupe-mq/troupe/actors/transport"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/diskspace"
@@ -38,9 +37,10 @@ func (r runReport) disk(n metadata.NodeID) storage.Disk {
 
 // runCheckRequest is the request of runCheckRPC.
 type runCheckRequest struct {
-	Report  runReport  `json:"Report"`
-	Control string     `json:"Control"` // the caller's advertised control address
-	Known   runRecords `json:"Known,omitempty"`
+	Report   runReport  `json:"Report"`
+	Control  string     `json:"Control"` // the caller's advertised control address
+	Known    runRecords `json:"Known,omitempty"`
+	Restores uint64     `json:"Restores,omitempty"` // see handshake
 }
 
 // runCheckResponse is the response of runCheckRPC.
@@ -48,6 +48,7 @@ type runCheckResponse struct {
 	RunID          uint64    `json:"RunID"`                    // the run that was checked
 	RollbackReason string    `json:"RollbackReason,omitempty"` // empty if no rollback was detected
 	Responder      runReport `json:"Responder"`                // the responder's own run
+	Control        string    `json:"Control,omitempty"`        // the responder's advertised control address
 	// The run of a clone is neither checked nor recorded.
 	Verdict cloneVerdict `json:"Verdict,omitzero"`
 	// Deferred means that the run is not rejected, but may not exchange Raft messages with the
@@ -225,7 +226,14 @@ func (m *Manager) handleRunCheck(from metadata.NodeID, req runCheckRequest, repl
 // checkPeerRun checks that a peer's disk is neither cloned nor rolled back, and that both nodes
 // have seen the same histories.
 func (m *Manager) checkPeerRun(from metadata.NodeID, req runCheckRequest) (runCheckResponse, error) {
-	resp := runCheckResponse{RunID: req.Report.ID, Responder: m.newRunReport(), Known: new(m.knownRuns())}
+	if err := m.checkSameCopy(from, req.Control, req.Restores); err != nil {
+		return runCheckResponse{}, err
+	}
+
+	resp := runCheckResponse{
+		RunID: req.Report.ID, Responder: m.newRunReport(), Control: m.nodeCtx.Registration().Control,
+		Known: new(m.knownRuns()),
+	}
 
 	// If the clone's run were recorded, the member's own run would appear to be rolled back.
 	resp.Verdict = m.detectClone(from, req.Report.Incarnation, req.Report.ID)
@@ -234,13 +242,13 @@ func (m *Manager) checkPeerRun(from metadata.NodeID, req runCheckRequest) (runCh
 	switch {
 	case resp.Verdict.Clone:
 	case m.isMovedRun(from, req):
-		err = m.checkHistories(req.Report.disk(from), req.Known)
+		err = m.checkHistories(req.Report.disk(from), req.Control, req.Known)
 		if err == nil {
 			resp.Verdict, rollback = m.checkMovedRun(from, req.Report)
 			resp.Deferred = !resp.Verdict.Clone && rollback == nil
 		}
 	default:
-		rollback, err = m.acceptRun(from, req.Report, req.Known)
+		rollback, err = m.acceptRun(from, req.Control, req.Report, req.Known)
 	}
 
 	switch {
@@ -253,17 +261,20 @@ func (m *Manager) checkPeerRun(from metadata.NodeID, req runCheckRequest) (runCh
 		m.nodeCtx.Log.Error("peer's data directory was rolled back; not exchanging messages with it",
 			"peer", from, "error", rollback)
 		resp.RollbackReason = rollback.Error()
+		m.rolledBack.Set(from, true)
 	}
 	return resp, err
 }
 
 // acceptRun checks a peer's run and records, and adopts them. rollback is the evidence, if any,
 // that the run is rolled back and has not been used. err is errSeparated or a fatal write error.
-func (m *Manager) acceptRun(peer metadata.NodeID, report runReport, remote runRecords) (rollback, err error) {
+func (m *Manager) acceptRun(
+	peer metadata.NodeID, address string, report runReport, remote runRecords,
+) (rollback, err error) {
 	m.acceptMu.Lock()
 	defer m.acceptMu.Unlock()
 
-	if err := m.checkHistories(report.disk(peer), remote); err != nil {
+	if err := m.checkHistories(report.disk(peer), address, remote); err != nil {
 		return nil, err
 	}
 	if rollback := m.peerRuns.check(peer, report); rollback != nil {
@@ -293,7 +304,10 @@ func (m *Manager) checkRun(peer metadata.NodeID) (rollback string, err error) {
 	ctx, end := m.handshakeTimeouts.Begin(m.nodeCtx.Context, m.nodeCtx, peer, handshakeTimeout)
 	defer end()
 
-	req := runCheckRequest{Report: m.newRunReport(), Control: m.nodeCtx.Registration().Control, Known: m.knownRuns()}
+	self := m.nodeCtx.Registration()
+	req := runCheckRequest{
+		Report: m.newRunReport(), Control: self.Control, Known: m.knownRuns(), Restores: self.Restores,
+	}
 	resp, err := runCheckRPC.Call(ctx, m.nodeCtx.Transport, peer, req)
 	if err != nil {
 		return "", err
@@ -313,7 +327,7 @@ func (m *Manager) checkRun(peer metadata.NodeID) (rollback string, err error) {
 	if resp.RollbackReason != "" && isCurrentRun {
 		// Another peer may have accepted this run since the request. The disk is then in use, and
 		// must not be retired.
-		if err := m.checkHistories(resp.Responder.disk(peer), known); err != nil {
+		if err := m.checkHistories(resp.Responder.disk(peer), resp.Control, known); err != nil {
 			return "", err
 		}
 		return resp.RollbackReason, nil
@@ -324,7 +338,7 @@ func (m *Manager) checkRun(peer metadata.NodeID) (rollback string, err error) {
 
 	// The responder is accepted even if it defers this run, or two moved nodes would wait for each
 	// other forever.
-	peerRollback, err := m.acceptRun(peer, resp.Responder, known)
+	peerRollback, err := m.acceptRun(peer, resp.Control, resp.Responder, known)
 	if resp.Deferred {
 		return "", cmp.Or(err, peerRollback, errRunDeferred)
 	}
@@ -376,23 +390,17 @@ func (m *Manager) checkRollback() error {
 }
 
 // startupPeers connects to and returns the peers known before the metadata is open, from the
-// configuration and the last checkpoint.
+// configuration and the stored metadata.
 func (m *Manager) startupPeers() []metadata.NodeID {
-	peers := m.nodeCtx.ConfiguredPeers()
-	machine, _, _, err := m.loadLastCheckpoint()
-	if err != nil {
-		return peers
-	}
+	nodes := m.startupNodes()
+	isAbsent := func(id metadata.NodeID) bool { return nodes[id] == nil && len(nodes) > 0 }
+	peers := slices.DeleteFunc(m.nodeCtx.ConfiguredPeers(), isAbsent)
 
-	image := machine.Image()
-	isAbsent := func(id metadata.NodeID) bool { return image.Nodes[id] == nil && len(image.Nodes) > 0 }
-	peers = slices.DeleteFunc(peers, isAbsent)
-	for _, id := range slices.Sorted(maps.Keys(image.Nodes)) {
-		if id == m.nodeCtx.ID || slices.Contains(peers, id) {
+	for _, id := range slices.Sorted(maps.Keys(nodes)) {
+		if id == m.nodeCtx.ID || slices.Contains(peers, id) || m.nodeCtx.IsInherited(nodes[id]) {
 			continue
 		}
-		node := image.Nodes[id]
-		m.nodeCtx.Transport.SetPeer(id, transport.Address{Control: node.Control, Bulk: node.Bulk})
+		m.connectToRegistered(nodes[id])
 		peers = append(peers, id)
 	}
 	return peers
@@ -412,6 +420,16 @@ func (m *Manager) retireDisk(peer metadata.NodeID, rollback string) error {
 		id.RetiredBootstrapMembers = initialMembers
 		m.assignNextRun(id)
 	})
+}
+
+// SeesRollback reports whether rolled-back disks may have cost the cluster its quorum: this node
+// has rejected a peer's disk, or has retired its own and a member without a quorum defers its
+// admission.
+func (m *Manager) SeesRollback() bool {
+	if m.isDiskRetired() {
+		return m.joinLacksQuorum.Load()
+	}
+	return slices.ContainsFunc(m.nodeCtx.Peers(), m.rolledBack.Has)
 }
 
 // isDiskRetired reports whether the node has retired its disk and has not been readmitted. It uses

@@ -99,6 +99,7 @@ func (m *Manager) startVerification(peer metadata.NodeID) {
 			// The peer retired its disk after the handshake, so it is no longer the member that responded.
 		case m.identified.Has(peer):
 			m.verified.Set(peer, true)
+			m.rolledBack.Set(peer, false)
 			m.dispatchQueuedRPCs(peer)
 		}
 	})

@@ -104,6 +104,8 @@ func (stubDeps) Divergences() []clusterhealth.Condition { return nil }
 
 func (stubDeps) RecoveringNodes() []backlog.Recovery { return nil }
 
+func (stubDeps) SeesRollback() bool { return false }
+
 func (stubDeps) LastJoinError() string { return "" }
 
 type noBackups struct{}

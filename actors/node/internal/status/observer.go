@@ -142,6 +142,8 @@ type Membership interface {
 	HasEmptyDisk(context.Context, *metadata.Node) bool
 	// ForeignPeers returns the connected peers that belong to another cluster.
 	ForeignPeers() []metadata.NodeID
+	// SeesRollback reports whether rolled-back disks may have cost the cluster its quorum.
+	SeesRollback() bool
 	// Divergences describes the histories that a rolled-back disk has caused.
 	Divergences() []clusterhealth.Condition
 }

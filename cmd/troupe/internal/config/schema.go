@@ -61,7 +61,7 @@ var Settings = []Setting{
 	{Name: "join", Group: "Cluster",
 		Doc: "Comma-separated control addresses (host:port) of an existing cluster to join, tried " +
 			"in order. One address is sufficient. A node listed in peers forms a new cluster only " +
-			"after every address has reported an empty data directory, so list all added nodes there. All nodes " +
+			"after every address has reported an empty data directory. All nodes " +
 			"can share one configuration. An existing member needs it only if it has lost its " +
 			"cluster metadata."},
 	{Name: "bootstrap.enabled", Group: "Cluster", Default: "true",

@@ -18,6 +18,7 @@ import (
 	"github.com/troupe-mq/troupe/storage/badger"
 	"github.com/troupe-mq/troupe/storage/badger/files"
 	"github.com/troupe-mq/troupe/storage/diskspace"
+	"github.com/troupe-mq/troupe/storage/restoremark"
 )
 
 // reportFileName is the copy of the report in the new data directory.
@@ -112,6 +113,7 @@ func (p *Plan) Write(ctx context.Context) error {
 		func() error { return p.writeStore(ctx, partial) },
 		func() error { return p.verifyStore(ctx, partial) },
 		p.copyTLSStores,
+		p.copyRestoreRecord,
 		func() error { return writeFile(filepath.Join(p.to, reportFileName), []byte(p.Report())) },
 		func() error { return os.Rename(partial, filepath.Join(p.to, "store")) },
 		func() error { return files.SyncDir(p.to) },
@@ -131,6 +133,15 @@ func (p *Plan) copyTLSStores() error {
 		err = cmp.Or(err, readErr, writeFile(filepath.Join(p.to, filepath.Base(path)), data))
 	}
 	return err
+}
+
+// copyRestoreRecord retains the marks of a restored copy, which keep it apart from its original.
+func (p *Plan) copyRestoreRecord() error {
+	r, err := restoremark.Read(filepath.Dir(p.storeDir))
+	if err != nil || r.Count == 0 {
+		return err
+	}
+	return restoremark.Write(p.to, r)
 }
 
 func writeFile(path string, data []byte) error {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/badger"
+	"github.com/troupe-mq/troupe/storage/restoremark"
 	"github.com/troupe-mq/troupe/storage/wal"
 )
 
@@ -20,6 +21,11 @@ func MarkRestored(dir string, out io.Writer) error {
 	storeDir := filepath.Join(dir, "store")
 	if _, err := os.Stat(storeDir); err != nil {
 		return fmt.Errorf("%s is not a node data directory: %w", dir, err)
+	}
+
+	restores, err := restoremark.Read(dir)
+	if err != nil {
+		return err
 	}
 
 	var fatalErr error
@@ -37,7 +43,13 @@ func MarkRestored(dir string, out io.Writer) error {
 		return err
 	}
 
-	fmt.Fprintf(out, "Marked %s as restored for node %d. Mark every node's data directory before you start any node.\n",
-		dir, n.NodeID)
+	// The count comes last, so that a failed attempt leaves it equal to those of the other nodes.
+	restores.Count++
+	if err := restoremark.Write(dir, restores); err != nil {
+		return err
+	}
+
+	fmt.Fprintf(out, "Marked %s as restored for node %d (mark %d). "+
+		"Mark every node's data directory before you start any node.\n", dir, n.NodeID, restores.Count)
 	return nil
 }

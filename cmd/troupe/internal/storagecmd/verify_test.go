@@ -17,6 +17,7 @@ import (
 	store "github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/badger"
 	"github.com/troupe-mq/troupe/storage/memory"
+	"github.com/troupe-mq/troupe/storage/restoremark"
 )
 
 // testAppends returns appends for two replicas, with payloads that are easy to locate on disk.
@@ -182,6 +183,23 @@ func TestMarkRestoredRecoversIncarnation(t *testing.T) {
 	}
 	if err := MarkRestored(t.TempDir(), &out); err == nil {
 		t.Error("MarkRestored accepted an empty directory")
+	}
+}
+
+func TestMarkRestoredCountsMarks(t *testing.T) {
+	dir := newDataDir(t)
+	s := openStore(t, dir)
+	if err := errors.Join(s.WriteNode(store.Node{NodeID: 1}), s.Close()); err != nil {
+		t.Fatal(err)
+	}
+
+	for want := uint64(1); want <= 2; want++ {
+		if err := MarkRestored(dir, io.Discard); err != nil {
+			t.Fatal(err)
+		}
+		if got, err := restoremark.Read(dir); err != nil || got.Count != want {
+			t.Errorf("got %+v, %v; want the count %d", got, err, want)
+		}
 	}
 }
 

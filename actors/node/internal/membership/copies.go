@@ -1,0 +1,223 @@
+package membership
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"time"
+
+	"github.com/troupe-mq/troupe/raft/metadata"
+	"github.com/troupe-mq/troupe/storage/restoremark"
+)
+
+// A restored copy of a cluster has the identities of its original, and its metadata has the
+// original's addresses. Two rules keep them apart (ADR 10):
+//
+//   - A copy that has moved uses no address that was registered before its mark. The published
+//     image omits these addresses (see nodectx.Node.SetImage).
+//   - The configuration can still name the original, so nodes also compare their numbers of marks.
+//     They do not at a registered address, because a restore in place can leave unequal counts.
+
+// copyLogInterval is the interval between the log messages about a rejected node.
+const copyLogInterval = time.Minute
+
+// loadRestores publishes the data directory's restore record.
+func (m *Manager) loadRestores() error {
+	if m.ReadRestores == nil {
+		return nil
+	}
+
+	r, err := m.ReadRestores(m.Dir)
+	m.nodeCtx.SetRestores(r)
+	return err
+}
+
+// updateRestores applies change to the restore record, and publishes and persists the result. It
+// takes effect in this run even if the write fails.
+func (m *Manager) updateRestores(change func(*restoremark.Record)) error {
+	m.restoresMu.Lock()
+	defer m.restoresMu.Unlock()
+
+	before := m.nodeCtx.Restores()
+	r := before
+	r.Learned = maps.Clone(r.Learned)
+	change(&r)
+	if r.Equal(before) {
+		return nil
+	}
+
+	m.nodeCtx.SetRestores(r)
+	if m.WriteRestores == nil {
+		return nil
+	}
+	return m.WriteRestores(m.Dir, r)
+}
+
+// recordMove records whether a marked node starts at another address than it had before its mark.
+// Its next registration erases that evidence. stored is the node's last registration, or nil.
+func (m *Manager) recordMove(stored *metadata.Node) error {
+	previous := m.nodeCtx.InitialMembers[m.nodeCtx.ID].Control
+	var registeredCount uint64
+	if stored != nil {
+		previous, registeredCount = stored.Control, stored.Restores
+	}
+
+	r, current := m.nodeCtx.Restores(), m.nodeCtx.Registration().Control
+	hasNewMark := r.Count > max(registeredCount, r.MovedAt)
+	if !hasNewMark || previous == "" || previous == current {
+		return nil
+	}
+
+	m.nodeCtx.Log.Info("restored data directory starts at another address; ignoring the addresses of the "+
+		"original cluster", "registered", previous, "address", current)
+	return m.updateRestores(func(r *restoremark.Record) { r.MovedAt, r.Learned = r.Count, nil })
+}
+
+// learnRegistrations adopts the highest registered count, so that the members agree before any of
+// them moves or is copied again. It also records the addresses that were registered since a move.
+func (m *Manager) learnRegistrations(i *metadata.Image) {
+	err := m.updateRestores(func(r *restoremark.Record) {
+		for id, node := range i.Nodes {
+			r.Count = max(r.Count, node.Restores)
+			if r.MovedAt == 0 || node.Restores < r.MovedAt {
+				continue
+			}
+
+			if r.Learned == nil {
+				r.Learned = make(map[metadata.NodeID]string)
+			}
+			r.Learned[id] = node.Control
+		}
+	})
+	if err != nil {
+		m.nodeCtx.Log.Warn("failed to persist the restore record; the next start will try again", "error", err)
+	}
+}
+
+// adoptRestores adopts the record of the cluster that has admitted this node.
+func (m *Manager) adoptRestores(cluster restoremark.Record) error {
+	return m.updateRestores(func(r *restoremark.Record) {
+		if m.isDiskNew() { // The record can have outlived a deleted store.
+			*r = cluster
+			return
+		}
+
+		r.Count = max(r.Count, cluster.Count)
+		if cluster.MovedAt > r.MovedAt {
+			r.MovedAt, r.Learned = cluster.MovedAt, cluster.Learned
+		}
+	})
+}
+
+// checkSameCopy returns an error if a node with the given control address and number of marks
+// belongs to another copy of this cluster. The other node checks this node's address.
+func (m *Manager) checkSameCopy(node metadata.NodeID, address string, restores uint64) error {
+	isRegistered := m.registeredNode(node) != nil
+	if address != "" && address == m.memberAddress(node) && (isRegistered || m.nodeCtx.Restores().MovedAt == 0) {
+		return nil
+	}
+	return m.compareRestores(node, address, restores)
+}
+
+// compareRestores logs and returns an error if a node has another number of marks than this node.
+func (m *Manager) compareRestores(node metadata.NodeID, address string, restores uint64) error {
+	own := m.nodeCtx.Restores().Count
+	if restores == own || m.isDiskNew() {
+		return nil
+	}
+
+	err := fmt.Errorf("node %d at %q belongs to another copy of the cluster than node %d, because their data "+
+		"directories were marked as restored %d and %d times: list only a copy's own addresses in its peers and "+
+		"join; if both nodes belong to the same restore, repeat the mark until their counts are equal",
+		node, address, m.nodeCtx.ID, restores, own)
+	if m.waitLog.Allow(m.nodeCtx.Now(), "other copy", copyLogInterval) {
+		m.nodeCtx.Log.Warn("rejected a node of another copy of this cluster", "peer", node, "error", err)
+	}
+	return err
+}
+
+// checkSenderIsSameCopy applies checkSameCopy to the sender of a handshake. An empty node and a
+// node of another cluster belong to no copy.
+func (m *Manager) checkSenderIsSameCopy(h handshake) error {
+	if h.hasNewDisk() || h.isForeignTo(m.nodeCtx.Identity().BootstrapMembers) {
+		return nil
+	}
+	return m.checkSameCopy(h.Node, h.Control, h.Restores)
+}
+
+// checkJoinerIsSameCopy applies checkSameCopy to a node that requests its registration.
+func (m *Manager) checkJoinerIsSameCopy(node metadata.Node) error {
+	if node.Restores == m.nodeCtx.Restores().Count {
+		return nil
+	}
+	if err := m.checkSameCopy(node.ID, node.Control, node.Restores); err != nil {
+		return err
+	}
+
+	// A copy that has retained its peers advertises the member's address without running there.
+	if m.respondsAt(node.Control, node.Incarnation) {
+		return nil
+	}
+	return m.compareRestores(node.ID, node.Control, node.Restores)
+}
+
+// Restores implements transport.CopyFilter.
+func (m *Manager) Restores() uint64 { return m.nodeCtx.Restores().Count }
+
+// IsSameCopy implements transport.CopyFilter.
+func (m *Manager) IsSameCopy(peer metadata.NodeID, address string, restores uint64) bool {
+	return m.checkSameCopy(peer, address, restores) == nil
+}
+
+// mayLeadToOriginal reports whether this node belongs to a copy that has moved, and no node of that
+// copy has registered the control address.
+func (m *Manager) mayLeadToOriginal(address string) bool {
+	r := m.nodeCtx.Restores()
+	for _, learned := range r.Learned {
+		if learned == address {
+			return false
+		}
+	}
+	return r.MovedAt > 0
+}
+
+var errNoAddress = errors.New("the node has not registered an address since the cluster was restored")
+
+// callAddress sends an RPC to a control address, unless it belongs to another copy.
+func (m *Manager) callAddress(ctx context.Context, address, kind string, body []byte) ([]byte, error) {
+	if m.mayLeadToOriginal(address) {
+		if err := m.probeCopy(ctx, address); err != nil {
+			return nil, err
+		}
+	}
+	return m.nodeCtx.Transport.CallAddress(ctx, address, kind, body)
+}
+
+// probeCopy returns an error unless the node at an address is empty, or has this node's number of
+// marks. The probe reveals neither this node's cluster nor its address, because an original that
+// runs the previous release would take it for its member.
+func (m *Manager) probeCopy(ctx context.Context, address string) error {
+	if address == "" {
+		return errNoAddress
+	}
+
+	// Each request is a sign of life, and would hide a failure of the original's node with this ID.
+	if rejection, ok := m.otherCopies.Load(address); ok {
+		return rejection.(error)
+	}
+
+	probe := handshake{Node: m.nodeCtx.ID, Peers: formatPeerList(m.nodeCtx.InitialMembers)}
+	other, err := handshakeRPC.CallWith(probe, func(body []byte) ([]byte, error) {
+		return m.nodeCtx.Transport.CallAddress(ctx, address, handshakeRPC.Name, body)
+	})
+	if err != nil || other.hasNewDisk() {
+		return err
+	}
+
+	err = m.compareRestores(other.Node, address, other.Restores)
+	if err != nil {
+		m.otherCopies.Store(address, err)
+	}
+	return err
+}
