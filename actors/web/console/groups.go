@@ -255,7 +255,8 @@ func (c *Console) sumOffsetLag(ctx context.Context, client *userClient, all []*g
 	// A user who may not read the topics sees an upper bound. The group page reports errors.
 	_ = c.resolveLag(ctx, client, false, lags...)
 	for _, g := range all {
-		if g.Sum = adminclient.TotalLag(g.Partitions); g.Sum.IsKnown() {
+		g.Sum = adminclient.TotalLag(g.Partitions)
+		if g.Sum.IsKnown() {
 			g.Lag, g.Deleted = g.Sum.Lag, g.Sum.Deleted
 		}
 	}
