@@ -138,7 +138,8 @@ func (r *rangeReader) checkIdle() error {
 	for _, o := range pending {
 		if failed, ok := r.unreadable.Lookup(o.Topic, o.Partition); ok && failed.At == o.At {
 			return cli.Failf("cannot read %s-%d at offset %d within %v (KAFKA_STORAGE_ERROR): run `troupe cluster "+
-				"status` for the cause, or increase --timeout", cli.Sanitize(o.Topic), o.Partition, o.At, r.Tool.Timeout)
+				"status` for the cause, or increase --timeout",
+				cli.Sanitize(o.Topic), o.Partition, o.At, r.Tool.Timeout)
 		}
 	}
 

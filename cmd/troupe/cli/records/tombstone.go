@@ -93,9 +93,9 @@ func (p *produceOptions) findKey(
 	return cmp.Or(unavailable, err)
 }
 
-// newKeyMatcher returns the predicate for records with the given stored key. If a schema has encoded
-// that key, it also searches the decoded keys like `consume --key`, to find other schema versions.
-// It does not accept the other spellings of that search, which can be different keys.
+// newKeyMatcher returns the predicate for records with the given stored key. If a schema has
+// encoded that key, it also searches the decoded keys like `consume --key`, to find other schema
+// versions. It does not accept the other spellings of that search, which can be different keys.
 func (p *produceOptions) newKeyMatcher(
 	ctx context.Context, s *cli.Session, key []byte,
 ) (func(*kgo.Record) bool, error) {

@@ -92,7 +92,7 @@ func trimCommand(t *cli.Tool) *cobra.Command {
 	return c
 }
 
-// checkTrim fails if any topic would reject the trim, so that the other topics retain their records.
+// checkTrim fails if any topic would reject the trim, before another topic loses its records.
 func checkTrim(ctx context.Context, s *cli.Session, plan []adminclient.Target, planOnly bool) error {
 	verdicts := s.Admin.CheckTrim(ctx, plan)
 
