@@ -144,12 +144,25 @@ async function useSurvivesRestart(tab, cluster) {
   if (!Number.isNaN(lastRead)) tab.reportFailure(`an unread topic was read ${lastRead} s ago`)
 }
 
+// longNames checks that a long name hides no column of the topic list.
+async function longNames(tab, cluster) {
+  for (const name of ['wide', 'wide-payments-prod-KSTREAM-AGGREGATE-STATE-STORE-0000000012-repartition', 'wide'.padEnd(249, 'x')]) {
+    cluster.troupe('', 'topic', 'create', name, '--partitions', '1', '--set', 'retention.ms=1d', '--set', 'segment.ms=1h')
+  }
+  await cluster.awaitMetadata()
+
+  await tab.go('/console/topics?find=wide')
+  const [overflow, height] = await tab.page.locator('.wide').evaluate(list =>
+    [list.scrollWidth - list.clientWidth, list.querySelector('tbody tr').offsetHeight])
+  if (overflow > 0 || height > 60) tab.reportFailure(`the list overflows by ${overflow} pixels, and a row is ${height} pixels tall`)
+}
+
 // figures has its own cluster, which applies retention promptly and whose nodes can restart.
 export async function figures(open) {
   const cluster = await start(3, '--set', 'log.retention.check.interval.ms=200')
   try {
     const tab = await open({ baseURL: cluster.root, httpCredentials: cluster.admin })
-    for (const check of [retentionBySize, retentionOfMixedBatch, concurrentPolicyChange, deletedOffsets, useSurvivesRestart]) {
+    for (const check of [longNames, retentionBySize, retentionOfMixedBatch, concurrentPolicyChange, deletedOffsets, useSurvivesRestart]) {
       await check(tab, cluster)
     }
   } finally {
