@@ -50,7 +50,7 @@ func (b *Broker) openConsole(g *httpauth.Gate) http.Handler {
 	o.Prometheus = c.Prometheus
 	o.ClusterID = func() string { return b.node.Image().ClusterID }
 	o.TopicDefault = b.node.TopicDefault
-	o.CheckDeleteRecords = b.checkDeleteRecords
+	o.CheckOperation = b.checkOperation
 	o.IsDown = b.node.IsBrokerDown
 	o.RetainsTraces = b.nodeConfig.TraceBuffer != nil
 	o.SASLListener = b.selectSASLListener()
@@ -85,11 +85,11 @@ func (b *Broker) openConsole(g *httpauth.Gate) http.Handler {
 	return httpapi.GuardConsole(b.console, open, b.advertisedHosts())
 }
 
-// checkDeleteRecords implements console.Options.CheckDeleteRecords.
-func (b *Broker) checkDeleteRecords(topic string) error {
+// checkOperation implements console.Options.CheckOperation.
+func (b *Broker) checkOperation(topic string, op metadata.TopicOperation) error {
 	image := b.node.Image()
 	if t := image.Topics[topic]; t != nil {
-		if err := image.CheckOperation(t, metadata.OpDeleteRecords); err != nil {
+		if err := image.CheckOperation(t, op); err != nil {
 			return errors.New(err.Detail)
 		}
 	}

@@ -51,7 +51,8 @@ func TestConsoleDeletesOnlyPreviewedRecords(t *testing.T) {
 	for _, c := range []struct{ query, cells, text string }{
 		{"to=newest", "3 0 3 3 1 0 1 1", "Delete 4\u00a0offsets"},
 		{"to=time&at=1h", "1 0 1 3 0 0 0 1", "Delete 1\u00a0offset"},
-		{"to=time&at=3h", "0 0 0 3 0 0 0 1", "No records precede"},
+		{"to=time&at=3h", "0 0 0 3 0 0 0 1", "No offsets precede"},
+		{"to=time&at=3h", "0 0 0 3 0 0 0 1", "Older records remain if they follow a newer record"},
 		{"to=offset&at=2&partition=0", "2 0 2 3", "Delete 2\u00a0offsets"},
 		{"to=offset&at=2", "", "partition 1: offset exceeds the log end offset 1"},
 		{"to=newest&partition=2", "", "does not exist"},

@@ -93,6 +93,8 @@ func TestConsoleUsesBuiltInRegistry(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+	checkContains(t, getPage(t, b, "/console/topics/_schemas/delete"), "would delete all schemas")
+
 	guid := uuid.MustParse(latest.GUID)
 	produceRecords(t, client,
 		&kgo.Record{Topic: "t", Key: []byte("\x00\x00\x01\x9a1234"),

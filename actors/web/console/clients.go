@@ -13,6 +13,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/monitoring/diagnosis"
 	"github.com/troupe-mq/troupe/actors/monitoring/traffic"
 	"github.com/troupe-mq/troupe/protocol/lag"
+	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
 // clientsView is the template data for one page of the traffic ranking.
@@ -116,7 +117,7 @@ func loadUsage(ctx context.Context, client *userClient, rows []topicRow) (since 
 }
 
 // describeDependents lists the clients and groups that the deletion of a topic affects. It adds a
-// warning to page for each list that is incomplete, and if the topic has deletion protection.
+// warning to page for each list that is incomplete, and if brokers would reject the deletion.
 func (c *Console) describeDependents(ctx context.Context, client *userClient, topic string, page *pageData) []string {
 	var report traffic.Report
 	var trafficErr error
@@ -132,7 +133,7 @@ func (c *Console) describeDependents(ctx context.Context, client *userClient, to
 			return err
 		})
 
-	page.addWarning("the deletion will be rejected", client.CheckNotProtected(ctx, topic))
+	page.addWarning("the deletion will be rejected", c.checkOperation(topic, metadata.OpDeleteTopic))
 	page.addWarning("more clients may use the topic", trafficErr)
 	page.addWarning("more groups may use the topic", groupsErr)
 

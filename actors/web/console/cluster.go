@@ -118,7 +118,7 @@ func (c *Console) clusterPage(ctx context.Context, r *http.Request) (*pageData, 
 
 	view.History, err = c.loadHistory(ctx, r, history.Query{Samples: true, Events: overviewEventsFetched})
 	page.addWarning("cannot load history", err)
-	view.History.Events = view.History.Events[:min(len(view.History.Events), overviewEventsShown)]
+	view.History.Events = overviewEvents(view.History.Events)
 
 	for _, n := range health.Nodes {
 		row := nodeRow{Node: n, IsLocal: n.ID == c.options.Node.Self()}

@@ -66,9 +66,9 @@ type Options struct {
 	// DescribeConfigs omits defaults that derive from another unit, such as log.retention.hours. It
 	// may be nil.
 	TopicDefault func(name string) string
-	// CheckDeleteRecords returns the error with which brokers would reject a DeleteRecords request for
-	// a topic because of its purpose or settings. It may be nil.
-	CheckDeleteRecords func(topic string) error
+	// CheckOperation returns the error with which brokers would reject an operation on a topic,
+	// regardless of permissions. It may be nil.
+	CheckOperation func(topic string, op metadata.TopicOperation) error
 	// IsDown reports whether the node that advertises a host:port address has failed. It may be nil.
 	IsDown func(address string) bool
 	// Prometheus is the base URL of the server that the dashboards query. It may be nil.

@@ -14,6 +14,7 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/client/adminclient"
 	"github.com/troupe-mq/troupe/actors/security/authz"
+	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
 // deleteRecordsView is the template data for previewing the deletion of a topic's oldest records.
@@ -60,16 +61,21 @@ func (c *Console) deleteRecordsPage(ctx context.Context, r *http.Request) (*page
 	slices.Sort(view.Partitions)
 
 	page := &pageData{Title: "Delete records from " + topic.Topic, Section: "topics", Body: view}
-	if check := c.options.CheckDeleteRecords; check != nil {
-		err = check(topic.Topic)
-	}
-	if err != nil {
+	if err := c.checkOperation(topic.Topic, metadata.OpDeleteRecords); err != nil {
 		page.addWarning("cannot delete records", err)
 	} else if view.To != "" {
 		page.addWarning("cannot preview the deletion", view.buildPreview(ctx, client))
 		view.Unread = c.describeUnread(ctx, client, view.Topic, view.cutoffs, page)
 	}
 	return page, nil
+}
+
+// checkOperation calls Options.CheckOperation if it is set.
+func (c *Console) checkOperation(topic string, op metadata.TopicOperation) error {
+	if c.options.CheckOperation == nil {
+		return nil
+	}
+	return c.options.CheckOperation(topic, op)
 }
 
 func (v *deleteRecordsView) selectedPartitions() (kadm.TopicsSet, error) {
@@ -181,10 +187,9 @@ func (c *Console) trimError(plan []adminclient.Target) error {
 	}
 
 	err := failed[0].Err
-	if check := c.options.CheckDeleteRecords; check != nil && errors.Is(err, kerr.PolicyViolation) {
-		if cause := check(failed[0].Topic); cause != nil { // DeleteRecords responses have no error message.
-			err = withBrokerMessage(err, cause.Error())
-		}
+	cause := c.checkOperation(failed[0].Topic, metadata.OpDeleteRecords)
+	if cause != nil && errors.Is(err, kerr.PolicyViolation) { // DeleteRecords responses have no error message.
+		err = withBrokerMessage(err, cause.Error())
 	}
 	return httpError{
 		status: httpStatusOf(err),

@@ -31,7 +31,17 @@ type eventsView struct {
 }
 
 // Number of events that the overview requests from each node, and the number that it displays.
-const overviewEventsFetched, overviewEventsShown = 25, 5
+const overviewEventsFetched, overviewEventsShown = 100, 5
+
+// overviewEvents selects the newest rows. A rebalancing starts moves for a long time, so only its
+// latest row is included. It modifies rows.
+func overviewEvents(rows []*eventRow) []*eventRow {
+	isMove := func(e *eventRow) bool { return e.Kind == partitionMoving }
+	if i := slices.IndexFunc(rows, isMove); i >= 0 {
+		rows = append(rows[:i+1], slices.DeleteFunc(rows[i+1:], isMove)...)
+	}
+	return rows[:min(len(rows), overviewEventsShown)]
+}
 
 // loadHistory returns the history that the caller may view. The request must already have passed
 // authorizeClusterPage.

@@ -9,6 +9,7 @@ import (
 	"io"
 	"net/http"
 	"path"
+	"regexp"
 	"slices"
 	"strconv"
 	"sync"
@@ -19,6 +20,7 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/client/adminclient"
 	"github.com/troupe-mq/troupe/actors/internal/reqmem"
+	"github.com/troupe-mq/troupe/protocol/configdef"
 )
 
 // pageData is the root object of every page template.
@@ -220,6 +222,10 @@ func (c *Console) renderPage(w http.ResponseWriter, r *http.Request, status int,
 	}
 }
 
+// unprotectCommand matches the remedy of configdef.DeletionProtectedError, which has a form here.
+var unprotectCommand = regexp.MustCompile(
+	"run `troupe topic alter \\S+ --unset " + configdef.DeletionProtection + " --yes`")
+
 const outageRemedy = "; unless a reload helps, the Cluster page or `troupe cluster status` names the cause"
 
 // outageDescriptions replaces Kafka's descriptions that name no cause, or only an election.
@@ -254,5 +260,6 @@ func formatError(err error) string {
 	case errors.Is(err, context.DeadlineExceeded):
 		return "timed out waiting for the cluster"
 	}
-	return err.Error()
+	return unprotectCommand.ReplaceAllLiteralString(err.Error(),
+		"clear "+configdef.DeletionProtection+" under Edit settings, without any other change")
 }

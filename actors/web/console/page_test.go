@@ -14,6 +14,7 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/client/adminclient"
 	"github.com/troupe-mq/troupe/actors/web/internal/templatetest"
+	"github.com/troupe-mq/troupe/protocol/configdef"
 )
 
 // pageBodies maps each template name to a value of its pageData.Body type.
@@ -122,5 +123,13 @@ func TestOutageErrorsNameRemedy(t *testing.T) {
 		if !strings.HasPrefix(got, err.Message+": ") || !strings.Contains(got, "Cluster page") {
 			t.Errorf("got %q, want the code and a reference to the Cluster page", got)
 		}
+	}
+}
+
+func TestProtectionErrorNamesForm(t *testing.T) {
+	rejection := configdef.DeletionProtectedError("orders")
+	got := formatError(withBrokerMessage(kerr.PolicyViolation, rejection.Detail))
+	if strings.Contains(got, "--yes") || !strings.Contains(got, "under Edit settings") {
+		t.Errorf("got %q, want the form instead of a command", got)
 	}
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// sharedSentences contains the patterns for events that several nodes log. "|" separates the
+// sharedSentences contains the patterns for events with several records. "|" separates the
 // clauses of a pattern, and a clause is omitted if one of its placeholders has no value. See
 // eventRow.placeholder for the placeholders.
 var sharedSentences = map[string]string{
@@ -32,6 +32,7 @@ var sharedSentences = map[string]string{
 	"isr.restored":          "{partition_count:partition} became fully replicated| after {duration}",
 	"replica.stalled":       "operations stalled on {nodes}|: {phase}",
 	"replica.resumed":       "stalled operations resumed on {nodes}| after {duration}",
+	partitionMoving:         "{nodes} started to reassign {moving}",
 	leaderChanged:           "leadership of {partition_count:partition} moved| from {from_nodes}| to {to_nodes}",
 }
 
@@ -118,8 +119,8 @@ func (e *eventRow) expand(pattern string) (text string) {
 }
 
 // placeholder returns the text for an attribute name, for "nodes" (the logging nodes), for
-// "message", for "quota_entity", or for a count of the form "attribute:noun". It returns "" if the
-// value is absent or hidden.
+// "message", for "quota_entity", for "moving" (the records' partitions), or for a count of the form
+// "attribute:noun". It returns "" if the value is absent or hidden.
 func (e *eventRow) placeholder(name string) string {
 	key, noun, isCount := strings.Cut(name, ":")
 	values := e.values(key)
@@ -130,12 +131,14 @@ func (e *eventRow) placeholder(name string) string {
 		return e.Records[0].Message
 	case key == "quota_entity":
 		return e.quotaEntity()
+	case key == "moving":
+		return cmp.Or(formatFirstNames("partition", e.values("partition")), pluralize(len(e.Records), "partition"))
 	case len(values) == 0:
 		return ""
 	case isCount:
 		return pluralize(e.count(key), noun)
 	case key == "topics":
-		return formatTopics(values)
+		return formatFirstNames("topic", values)
 	case key == "phase":
 		return strings.Join(values, ", ")
 	case key == "principal" && values[0] == "User:ANONYMOUS":
@@ -209,13 +212,13 @@ func formatNodes(ids []int) string {
 	return formatList("node", names)
 }
 
-// formatTopics names the first few topics. Log records list internal topics last.
-func formatTopics(names []string) string {
+// formatFirstNames lists the first few names. Log records list internal topics last.
+func formatFirstNames(noun string, names []string) string {
 	const maxNames = 3
 	if len(names) > maxNames {
 		names = append(names[:maxNames:maxNames], "more")
 	}
-	return formatList("topic", names)
+	return formatList(noun, names)
 }
 
 func formatList(noun string, names []string) string {

@@ -47,7 +47,7 @@ func (e *eventRow) contains(text string) bool {
 // mergeWindow is the maximum time between the first and the last record of an event.
 const mergeWindow = 5 * time.Second
 
-const leaderChanged = "leader.changed"
+const leaderChanged, partitionMoving = "leader.changed", "partition.moving"
 
 // isSameEvent reports whether two records of a kind in sharedSentences can describe the same
 // change.
@@ -70,11 +70,11 @@ func isSameEvent(a, b eventRecord) bool {
 func buildTimeline(records []eventRecord) (rows []*eventRow) {
 	slices.SortStableFunc(records, func(a, b eventRecord) int { return cmp.Compare(a.At, b.At) })
 
-	// A node logs leader changes and stalls between its availability changes, so they form
+	// A node logs leader changes, moves and stalls between its availability changes, so they form
 	// separate sequences.
 	type sequence struct {
-		node            int32
-		leaders, stalls bool
+		node                   int32
+		leaders, moves, stalls bool
 	}
 	latest := map[sequence]*eventRow{}
 	rowsAt := map[int64]int{}
@@ -84,7 +84,8 @@ func buildTimeline(records []eventRecord) (rows []*eventRow) {
 		row := &eventRow{At: time.UnixMilli(r.At), Level: slog.Level(r.Level).String(), Kind: r.Kind}
 		if sharedSentences[r.Kind] != "" {
 			seq := sequence{
-				node: r.Node, leaders: r.Kind == leaderChanged, stalls: strings.HasPrefix(r.Kind, "replica."),
+				node: r.Node, leaders: r.Kind == leaderChanged, moves: r.Kind == partitionMoving,
+				stalls: strings.HasPrefix(r.Kind, "replica."),
 			}
 			open = slices.DeleteFunc(open, func(e *eventRow) bool { return row.At.Sub(e.At) > mergeWindow })
 

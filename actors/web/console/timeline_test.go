@@ -1,6 +1,7 @@
 package console
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -60,5 +61,23 @@ func TestTimelineShowsOneSentencePerEvent(t *testing.T) {
 	}
 	if !slices.Equal(got, want) {
 		t.Errorf("got:\n%s\nwant:\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))
+	}
+}
+
+func TestMovesDoNotDisplaceRecoveryFromOverview(t *testing.T) {
+	records := []eventRecord{{history.Event{Kind: "node.recovered", Attrs: []history.Attr{{Key: "peer", Value: "3"}}}, 1}}
+	for i := range int64(20) { // two moves every ten seconds
+		partition := history.Attr{Key: "partition", Value: fmt.Sprint("t-", i)}
+		move := history.Event{At: 10_000 * (1 + i/2), Kind: "partition.moving", Attrs: []history.Attr{partition}}
+		records = append(records, eventRecord{move, 1})
+	}
+
+	var got []string
+	for _, row := range overviewEvents(buildTimeline(records)) {
+		got = append(got, row.Sentence)
+	}
+	want := []string{"Node 1 started to reassign partitions t-18 and t-19.", "Node 1 reconnected to node 3."}
+	if !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
 	}
 }

@@ -64,6 +64,9 @@ func trimCommand(t *cli.Tool) *cobra.Command {
 			}
 
 			records.NoteTime(s.Printer, "selecting records before", p)
+			if p.From == adminclient.AtTime {
+				s.Notef("older records remain if they follow a newer record; troupe consume --until finds them")
+			}
 			rows, err := trimRows(plan)
 			if err != nil {
 				return err

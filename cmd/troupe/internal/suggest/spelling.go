@@ -42,7 +42,7 @@ var CommandFlagHints = map[string]map[string]string{
 		"print-keys": keyFormatHint,
 		"q":          "omit it, and use 2>/dev/null to hide everything except the records",
 		"r":          "use --regex, whose patterns must match the whole name",
-		"tail":       "use --offset -N --exit for the last N records of each partition",
+		"tail":       "use --offset -N --exit for the last N offsets of each partition",
 	},
 	"group reset": {
 		"all-topics":       "omit it, because the default is every topic with committed offsets",
