@@ -322,8 +322,9 @@ func TestClusterSettingsOfOneNodeDeleteAndOpenNothing(t *testing.T) {
 			namesDifference := func(reason string) bool {
 				return strings.HasPrefix(reason, s.Name+" ") && strings.Contains(reason, "on nodes [3]")
 			}
-			if !slices.ContainsFunc(reasons, namesDifference) {
-				t.Errorf("%s: the status does not report %s", step.name, s.Name)
+			isImplied := step.settings == nil && s.Name == "remote.log.storage.system.enable" // by object.store.url
+			if isReported := slices.ContainsFunc(reasons, namesDifference); isReported == isImplied {
+				t.Errorf("%s: the status reports %s: got %v, want %v", step.name, s.Name, isReported, !isImplied)
 			}
 		}
 		if all := strings.Join(reasons, "\n"); strings.Contains(all, "User:") || strings.Contains(all, "file:") {

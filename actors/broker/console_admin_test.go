@@ -42,7 +42,7 @@ func TestConsoleAdminFormsRequireConfirmationAndACLs(t *testing.T) {
 	for _, c := range []struct{ path, form, confirm string }{
 		{"access/new-acl", acl + "read", ""},
 		{"topics/orders/settings", "retention.ms=1", "on"},
-		{"topics/orders/settings", "original_retention.ms=1", "on"},
+		{"topics/orders/settings", "original_retention.ms=1&retention.bytes=1000", "on"},
 		{"topics/orders/add-partitions", "total=5", "on"},
 		{"topics/orders/delete", "", "orders"},
 		{"access/delete-acl?" + acl + "read", "", "on"},

@@ -263,10 +263,18 @@ func TestConsolePreviewsDestructiveSettings(t *testing.T) {
 		t.Fatal(err)
 	}
 	preview = preview.submit("retention.ms=1d&confirm=on", http.StatusConflict)
-	checkContains(t, preview.text, "the latest of each key: currently up to 1 of 2 offsets")
+	checkContains(t, preview.text, "the latest of each key: currently up to 1 of 2 offsets", "record without a key")
 
 	applied := preview.submit("retention.ms=1d&cleanup.policy=compact,delete&confirm=on", http.StatusOK)
 	checkContains(t, applied.text, "1 day (86400000)")
+
+	// A longer retention needs no preview, even if it is the default.
+	for _, change := range []string{"2d", "", "30d"} {
+		form = openForm(t, b, "", "/console/topics/orders/settings")
+		checkOmits(t, form.submit("cleanup.policy=compact,delete&retention.ms="+change, http.StatusOK).text, "Preview")
+	}
+	form = openForm(t, b, "", "/console/topics/orders/settings")
+	checkContains(t, form.submit("cleanup.policy=compact,delete&retention.ms=", http.StatusOK).text, "to 7 days")
 }
 
 func TestConsoleShowsQuotaBeforeReplacingIt(t *testing.T) {

@@ -55,8 +55,9 @@ func testTopics(s shell) {
 		expect{line: "topic describe orders --format json", out: `"offline": [], "start": 0, "end": 0`},
 		expect{line: "topic alter orders --set retention.ms=1000 --dry-run", out: "orders would be altered"},
 		expect{line: "topic alter orders --set retention.ms=1", out: "would be", err: "can delete existing", code: 1},
-		expect{line: "topic alter orders --unset retention.ms", out: "would be", err: "rerun with --yes", code: 1},
+		expect{line: "topic alter orders --unset retention.ms", out: "orders altered"}, // The default is longer.
 		expect{line: "topic alter orders --set retention.ms=99999999999", out: "orders altered"},
+		expect{line: "topic alter orders --unset retention.ms", out: "would be", err: "rerun with --yes", code: 1},
 		expect{line: "topic alter orders --unset retention.ms --set cleanup.policy=compact -y", out: "orders altered"},
 		expect{line: "topic alter orders", err: "--set name=value", code: 2},
 		expect{

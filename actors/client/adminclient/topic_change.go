@@ -79,6 +79,15 @@ func (cl Client) AlterTopics(ctx context.Context, validateOnly bool, all ...*Top
 	return nil
 }
 
+// CanDeleteRecords is like the function of that name for one of c.Configs. After a validation, it
+// knows the default that replaces a deleted override.
+func (c *TopicChange) CanDeleteRecords(config kadm.AlterConfig, current string) bool {
+	if value, isKnown := c.Plan.Defaults[config.Name]; isKnown && config.Op == kadm.DeleteConfig {
+		config.Op, config.Value = kadm.SetConfig, &value
+	}
+	return CanDeleteRecords(config, current)
+}
+
 // countTimeout leaves time for the change itself if a partition has no leader.
 const countTimeout = 5 * time.Second
 
@@ -178,7 +187,8 @@ func (c *TopicChange) DescribeCleanup(format func(int64) string) (lines []string
 	}
 	if policy.Compact {
 		lines = append(lines, "Compaction permanently deletes all records but the latest of each key"+
-			describe(c.cleanup.Total-c.cleanup.Deleted, true))
+			describe(c.cleanup.Total-c.cleanup.Deleted, true),
+			"It also deletes every record without a key, and the topic rejects producers that send no key.")
 	}
 	if policy.ClearsRemote {
 		lines = append(lines, TieredDeletionNotice)

@@ -21,6 +21,8 @@ type CleanupPlan struct {
 	State      string        `json:"State"`
 	Partitions int32         `json:"Partitions"`
 	Policy     CleanupPolicy `json:"Policy"` // after the change
+	// Defaults holds the values that replace the overrides that the change deletes.
+	Defaults map[string]string `json:"Defaults,omitempty"`
 }
 
 // CleanupPolicy has the effective settings that determine which records are deleted. The fields are

@@ -67,6 +67,13 @@ func (c *Call) alterPreviewedTopic(ctx context.Context, name, state string, chan
 		SegmentBytes:   policy.SegmentBytes,
 		ClearsRemote:   t.UsesBucket && disablesTiering,
 	}
+
+	plan.Defaults = map[string]string{}
+	for name, value := range change.set {
+		if value == nil && configdef.Topic(name) != nil {
+			plan.Defaults[name] = c.Cluster.TopicSetting(after, name).Text()
+		}
+	}
 	return setCleanupTag(out, plan)
 }
 

@@ -13,7 +13,17 @@ import (
 
 // assessSettings returns a problem for each cluster-wide setting that differs between nodes.
 func assessSettings(image *metadata.Image) (problems []Problem) {
-	for _, d := range image.SettingDifferences() {
+	differences := image.SettingDifferences()
+	someLackBucket := slices.ContainsFunc(differences, func(d metadata.SettingDifference) bool {
+		_, isMissingOnNode := d.Nodes[""]
+		return d.Setting.Name == "object.store.url" && isMissingOnNode
+	})
+
+	for _, d := range differences {
+		if someLackBucket && d.Setting.Name == "remote.log.storage.system.enable" {
+			continue // Its default follows from the object store.
+		}
+
 		reason := d.Setting.Name
 		if len(d.Synonyms) > 0 {
 			reason += " (or " + strings.Join(d.Synonyms, ", ") + ")"
@@ -57,16 +67,20 @@ func DescribeEndingSetting(s metadata.EndingSetting, n metadata.NodeID) string {
 		s.Name, cmp.Or(s.Value, "an empty value"), n, effect)
 }
 
-// describeValues lists the nodes of each value. It numbers the values that are not public, because
+// describeValues lists the nodes of each value. It hides the values that are not public, because
 // the status does not require the permission to read settings.
 func describeValues(d metadata.SettingDifference) string {
 	byFirstNode := func(a, b string) int { return cmp.Compare(d.Nodes[a][0], d.Nodes[b][0]) }
 
 	var groups []string
-	for at, text := range slices.SortedFunc(maps.Keys(d.Nodes), byFirstNode) {
+	hidden := 0
+	for _, text := range slices.SortedFunc(maps.Keys(d.Nodes), byFirstNode) {
 		shown := cmp.Or(text, "empty")
 		if text != "" && d.Setting.Visibility() != configdef.Public {
-			shown = fmt.Sprintf("value %d", at+1)
+			shown = "a hidden value"
+			if hidden++; hidden > 1 {
+				shown = "another hidden value"
+			}
 		}
 		groups = append(groups, fmt.Sprintf("%s on nodes %v", shown, d.Nodes[text]))
 	}

@@ -15,14 +15,19 @@ import (
 // validateSettings returns the preview, without lines, of a change that can delete records or to
 // which the deletion protection adds values. It returns nil for any other change.
 func validateSettings(ctx context.Context, client *userClient, change *adminclient.TopicChange) (*preview, error) {
-	canDelete := adminclient.CanAnyDeleteRecords(change.Configs)
-	if !canDelete && !adminclient.ChangesProtection(change.Configs) {
+	if !adminclient.CanAnyDeleteRecords(change.Configs) && !adminclient.ChangesProtection(change.Configs) {
 		return nil, nil
 	}
 	if err := submitTopicChange(ctx, client, true, change); err != nil {
 		return nil, err
 	}
-	if !canDelete && len(change.Added) == 0 {
+
+	// The validation precedes this read, so the change fails if these values become outdated.
+	current, err := describeTopicSettings(ctx, client, change.Topic)
+	if err != nil {
+		return nil, err
+	}
+	if !canDeleteRecords(change, current[change.Topic]) && len(change.Added) == 0 {
 		return nil, nil
 	}
 
@@ -35,6 +40,17 @@ func validateSettings(ctx context.Context, client *userClient, change *adminclie
 		}
 	}
 	return &preview{Digest: digestOf(input...)}, nil
+}
+
+// canDeleteRecords compares a validated change with the topic's current settings.
+func canDeleteRecords(change *adminclient.TopicChange, current []setting) bool {
+	values := map[string]string{}
+	for _, s := range current {
+		values[s.Name] = s.Value
+	}
+	return slices.ContainsFunc(change.Configs, func(c kadm.AlterConfig) bool {
+		return change.CanDeleteRecords(c, values[c.Name])
+	})
 }
 
 // previewSettings describes a change and the records that it deletes. It returns nil if the change
@@ -71,7 +87,7 @@ func previewSettings(
 			name, formatSetting(name, change.Added[name])))
 	}
 
-	if adminclient.CanAnyDeleteRecords(change.Configs) {
+	if canDeleteRecords(change, current) {
 		client.CountCleanup(ctx, change)
 		p.Lines = append(p.Lines, change.DescribeCleanup(formatCount)...)
 		p.cutoffs = adminclient.CleanupCutoffs(change)

@@ -30,8 +30,14 @@ func findRetentionRisks(
 			current[c.Key] = c.MaybeValue()
 		}
 
+		// Without a successful validation, any default counts as a risk.
+		change := &adminclient.TopicChange{Topic: r.Name, Configs: changes}
+		if kind == "topic" && r.Err == nil && slices.ContainsFunc(changes, isUnset) {
+			_ = s.Admin.AlterTopics(ctx, true, change)
+		}
+
 		for _, c := range changes {
-			if adminclient.CanDeleteRecords(c, current[c.Name]) {
+			if change.CanDeleteRecords(c, current[c.Name]) {
 				effect := cli.IfElse(c.Name == configdef.DeletionProtection,
 					"permits deleting the topic and its records", "can delete existing records")
 				risks[r.Name] = append(risks[r.Name], fmt.Sprintf("this change of %s (currently %s) %s",
@@ -41,6 +47,8 @@ func findRetentionRisks(
 	}
 	return risks, err
 }
+
+func isUnset(c kadm.AlterConfig) bool { return c.Op == kadm.DeleteConfig }
 
 func noteRisks(s *cli.Session, name string, risks []string) {
 	for _, risk := range risks {
