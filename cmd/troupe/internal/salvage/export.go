@@ -68,7 +68,7 @@ type exporter struct {
 	exported []string // a line for each partition
 }
 
-// selectPartitions returns the partitions to export. It fails if a requested one is not on the disk.
+// selectPartitions returns the partitions to export. It fails if the disk lacks a requested one.
 func (e *exporter) selectPartitions() (selected []*metadata.Partition, err error) {
 	name, requested := e.options.Topic, e.options.Partitions
 	topic := e.image.Topics[name]
@@ -134,7 +134,8 @@ func (e *exporter) exportPartition(part *metadata.Partition) error {
 	count, decompressor := 0, kgo.DefaultDecompressor()
 	fetch := kgo.ProcessFetchPartitionOpts{Topic: part.Topic, Partition: part.Index, Offset: s.Start()}
 	err = s.Export(e.options.ReadCommitted, func(b batch.Batch) error {
-		decoded, _ := kgo.ProcessFetchPartition(fetch, &kmsg.FetchResponseTopicPartition{RecordBatches: b}, decompressor, nil)
+		response := &kmsg.FetchResponseTopicPartition{Partition: part.Index, RecordBatches: b}
+		decoded, _ := kgo.ProcessFetchPartition(fetch, response, decompressor, nil)
 		if decoded.Err != nil {
 			return fmt.Errorf("decode the batch at offset %d: %w", b.BaseOffset(), decoded.Err)
 		}

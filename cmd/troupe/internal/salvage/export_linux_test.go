@@ -3,6 +3,7 @@ package salvage
 import (
 	"io"
 	"maps"
+	"slices"
 	"strings"
 	"testing"
 
@@ -46,5 +47,29 @@ func TestExportOmitsOnlyDamagedDeletedAndAbortedRecords(t *testing.T) {
 		if records, _, err := exportRecords(dir, o); err == nil || len(records) > 0 {
 			t.Errorf("%+v: got %d records and error %v, want only an error", o, len(records), err)
 		}
+	}
+}
+
+func TestExportRetainsPartitions(t *testing.T) {
+	dir := t.TempDir()
+	n, err := startNode(t, dir, false)
+	must(t, err)
+	_, err = n.admin().CreateTopic(t.Context(), 3, 1, nil, "t")
+	must(t, err)
+	producer := n.newClient(t, kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	for partition := range int32(3) {
+		must(t, producer.ProduceSync(t.Context(), &kgo.Record{Topic: "t", Partition: partition}).FirstErr())
+	}
+	producer.Close()
+	n.stop(t)
+
+	var got []int32
+	selected := ExportOptions{Topic: "t", Partitions: []int32{2, 1}}
+	_, err = Export(Options{Dir: dir, Progress: io.Discard}, selected, func(r *kgo.Record) error {
+		got = append(got, r.Partition)
+		return nil
+	})
+	if want := []int32{1, 2}; err != nil || !slices.Equal(got, want) {
+		t.Errorf("got records of partitions %v (error: %v), want %v", got, err, want)
 	}
 }
