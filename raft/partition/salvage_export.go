@@ -9,9 +9,9 @@ import (
 // Start returns the first offset that is neither deleted nor only in the object store.
 func (s *Salvage) Start() int64 { return s.final.LocalStart() }
 
-// Export reads the damaged log again, and calls f with each intact batch of records in offset order.
-// The first batch can begin below Start. If readCommitted is set, it omits the transactions that are
-// aborted, open or withheld. It fails if the losses differ from the plan.
+// Export reads the damaged log again, and calls f with each intact data batch in offset order.
+// The first batch can begin below Start. If readCommitted is set, it omits the transactions
+// that are aborted, open or withheld. It fails if the losses differ from the plan.
 func (s *Salvage) Export(readCommitted bool, f func(batch.Batch) error) (err error) {
 	var uncommitted map[int64][]OffsetRange
 	if readCommitted {

@@ -105,8 +105,8 @@ func (ctl *Controller) checkNoLastCopy(id metadata.NodeID) error {
 // generous, because a missing report can block the removal.
 const removalReportTimeout = 10 * time.Second
 
-// reportsOfOthers returns the health reports of the live members other than the given node. It omits
-// those that do not respond in time.
+// reportsOfOthers returns the health reports of the live members other than the given node.
+// It omits those that do not respond in time.
 func (ctl *Controller) reportsOfOthers(
 	ctx context.Context, id metadata.NodeID,
 ) map[metadata.NodeID]clusterhealth.Report {

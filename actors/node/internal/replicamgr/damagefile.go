@@ -75,7 +75,7 @@ func (t *repairTable) restore(record damageRecord) {
 	}
 }
 
-// loadDamage restores the jobs of the damage file. It runs before the node can send a health report.
+// loadDamage restores the jobs of the damage file, before the node can send a health report.
 func (mgr *Manager) loadDamage() {
 	var record damageRecord
 	data, err := mgr.DamageFile.Read()
