@@ -4,12 +4,15 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/troupe-mq/troupe/actors/broker"
 	"github.com/troupe-mq/troupe/actors/broker/hooks"
+	"github.com/troupe-mq/troupe/actors/monitoring/clusterhealth"
 	"github.com/troupe-mq/troupe/storage/memory"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // startBrokerWithUsersFile is like startSecuredBroker, but also defines alice in a PLAIN users file.
@@ -45,6 +48,24 @@ func TestConsoleReportsRemainingPlainPassword(t *testing.T) {
 	if code, _ := getAsUser(t, b, "alice", "secret", "/console/topics"); code != http.StatusUnauthorized {
 		t.Errorf("got status %d for the removed user, want 401", code)
 	}
+}
+
+func TestInvalidUsersFileIsReported(t *testing.T) {
+	b, writeUsers := startBrokerWithUsersFile(t)
+	n := hooks.Node(b)
+	isReported := func() bool {
+		return slices.ContainsFunc(n.Health(t.Context()).Problems, func(p clusterhealth.Problem) bool {
+			return p.Kind == clusterhealth.UsersFileInvalid && p.Node == 1 && strings.Contains(p.Reason, "line 2")
+		})
+	}
+
+	writeUsers("bob:secret\nalice:\n")
+	n.Security().ReloadUsers()
+	polltest.Until(t, "the status reports the line", isReported)
+
+	writeUsers("bob:secret\n")
+	n.Security().ReloadUsers()
+	polltest.Until(t, "the problem ends", func() bool { return !isReported() })
 }
 
 func TestRestartRevokesAdminAndLocalTokens(t *testing.T) {

@@ -22,6 +22,7 @@ const (
 	NodeFenced        Kind = "node-fenced"
 	RejectingClients  Kind = "rejecting-clients"
 	StartupFileFailed Kind = "startup-file-rejected"
+	UsersFileInvalid  Kind = "users-file-invalid"
 	CertificateHost   Kind = "certificate-lacks-host"
 	SettingsDiffer    Kind = "settings-differ"
 	DiskLow           Kind = "disk-low"
@@ -239,6 +240,12 @@ var kinds = []kindInfo{
 		cause: "a node serves clients, but cannot apply its startup file",
 		remedy: "correct the file, which the node rereads within 15 seconds, or restart with the reported " +
 			"--apply-allow; if the cluster differs from a correct file, run troupe apply -f FILE",
+	},
+	{
+		kind: UsersFileInvalid, severity: Warning, label: "with an invalid users file",
+		harmless: true, reported: true,
+		cause:  "a node cannot load all of its PLAIN users file, and would not start with it",
+		remedy: "correct the reported file, which the node rereads within seconds",
 	},
 	{
 		kind: CertificateHost, severity: Warning, label: "with a certificate for other hosts",

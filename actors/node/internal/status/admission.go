@@ -102,3 +102,11 @@ func (o *Observer) certificateConditions() (all []clusterhealth.Condition) {
 	}
 	return all
 }
+
+// usersFileConditions returns a condition for each PLAIN users file that is not fully in effect.
+func (o *Observer) usersFileConditions() (all []clusterhealth.Condition) {
+	for _, err := range o.Listeners.CheckUsersFiles() {
+		all = append(all, clusterhealth.Condition{Kind: clusterhealth.UsersFileInvalid, Detail: err.Error()})
+	}
+	return all
+}

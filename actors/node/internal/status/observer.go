@@ -101,6 +101,7 @@ type Handlers interface {
 type Listeners interface {
 	CheckListeners() error
 	CheckCertificateHost(listener, host string) error
+	CheckUsersFiles() []error
 }
 
 // StartupFile provides the state of a configuration file that the process applies through the

@@ -255,6 +255,7 @@ func (o *Observer) nodeConditions() (all []clusterhealth.Condition) {
 	}
 	all = append(all, o.admissionConditions()...)
 	all = append(all, o.certificateConditions()...)
+	all = append(all, o.usersFileConditions()...)
 
 	local := o.nodeCtx.Health().Local()
 

@@ -18,6 +18,8 @@ func (l stubListeners) CheckListeners() error { return l.err }
 
 func (stubListeners) CheckCertificateHost(string, string) error { return nil }
 
+func (stubListeners) CheckUsersFiles() []error { return nil }
+
 func newJoinedObserver() *Observer {
 	o := newTestObserver(actors.Goroutines{}, funcTransport{}, stubDeps{})
 	joined := make(chan struct{})
