@@ -12,14 +12,19 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 	"github.com/troupe-mq/troupe/protocol/adminapi"
+	"github.com/troupe-mq/troupe/protocol/configdef"
 	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // A record is damaged on every node, so its repair is pending throughout an upgrade and a rollback.
 // After a second upgrade, the nodes know of it without a read, and repair it once a copy exists.
+// The directories are secured and the topic is protected by the previous release.
 func TestRollingUpgradeAndRollbackWithPendingRepair(t *testing.T) {
 	longtest.Require(t)
 	t.Parallel()
@@ -31,7 +36,9 @@ func TestRollingUpgradeAndRollbackWithPendingRepair(t *testing.T) {
 	}
 
 	const damaged = 30
-	c := startStoppedWithRecords(t, cluster.WithBinary(previous))
+	c := startStoppedWithRecords(t, cluster.WithBinary(previous),
+		cluster.Set(configdef.AuthorizerClass, configdef.StandardAuthorizer),
+		cluster.Set(configdef.SuperUsers, "User:ANONYMOUS"))
 	var flip cluster.BitFlip // of node 3
 	for _, n := range c.Nodes {
 		flip = n.FlipAt(repairValue(damaged)[:20])
@@ -41,6 +48,15 @@ func TestRollingUpgradeAndRollbackWithPendingRepair(t *testing.T) {
 	if _, err := c.Node(1).VerifyStorage(polltest.Context(t)); err == nil {
 		t.Fatal("node 1 found no damage")
 	}
+
+	polltest.Eventually(t, "protect the topic", func(ctx context.Context) error {
+		protection := []kadm.AlterConfig{{Name: configdef.DeletionProtection, Value: new("true")}}
+		responses, err := c.Admin().AlterTopicConfigs(ctx, protection, repairTopic)
+		if err != nil {
+			return err
+		}
+		return responses[0].Err
+	})
 
 	end := repairRecords
 	for _, binary := range []string{current, previous} {
@@ -57,6 +73,7 @@ func TestRollingUpgradeAndRollbackWithPendingRepair(t *testing.T) {
 			n.Stop()
 			n.Restart()
 
+			requireProtection(t, c, n)
 			produceRepairRecords(t, c, end, end+1)
 			end++
 		}
@@ -97,4 +114,24 @@ func TestRollingUpgradeAndRollbackWithPendingRepair(t *testing.T) {
 	requireRepairRecords(t, c, 0, end)
 	c.WaitStorageIntact()
 	requireNoQuarantine(t, c)
+}
+
+// requireProtection checks that n has its security mark, and that the topic cannot be deleted.
+func requireProtection(t *testing.T, c *cluster.Cluster, n *cluster.Node) {
+	t.Helper()
+
+	if _, err := os.Stat(filepath.Join(n.Data(), "SECURED")); err != nil {
+		t.Errorf("node %d lacks its security mark: %v", n.ID, err)
+	}
+
+	polltest.Eventually(t, "the deletion is rejected", func(ctx context.Context) error {
+		_, err := c.Admin().DeleteTopic(ctx, repairTopic)
+		switch {
+		case err == nil:
+			t.Fatalf("the protected topic was deleted after the restart of node %d", n.ID)
+		case errors.Is(err, kerr.PolicyViolation):
+			return nil
+		}
+		return err
+	})
 }
