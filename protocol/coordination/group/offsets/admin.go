@@ -70,6 +70,9 @@ func (mgr *Manager) deleteGroup(id string) *kerr.Error {
 		return kerr.NonEmptyGroup
 	}
 
+	if err := mgr.deletePlaceholders(id); err != nil {
+		return err
+	}
 	records := append(g.offsetTombstones(g.allOffsetKeys()), g.membership.Tombstones()...)
 	return mgr.writer.WriteAll(id, records)
 }

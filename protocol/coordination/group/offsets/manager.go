@@ -42,6 +42,8 @@ type Manager struct {
 	retentionCursor string // group ID at which ApplyRetention resumes
 
 	events map[string]*Event // by group ID; see TakeEvents
+
+	placeholders map[string]map[offsetKey]bool // by group ID; see deletePlaceholders
 }
 
 // New returns a Manager without groups.
@@ -57,6 +59,8 @@ func New(config Config, groupTypes GroupTypes) *Manager {
 		groups:     make(map[string]*Group),
 		active:     make(map[string]*Group),
 		loadTime:   math.MinInt64 / 2,
+
+		placeholders: make(map[string]map[offsetKey]bool),
 	}
 	mgr.writer = coordination.NewWriter(&mgr.Uncommitted, &mgr.memory, mgr.decode, config.MaxWriteBytes)
 	return mgr

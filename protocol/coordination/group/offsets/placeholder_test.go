@@ -1,7 +1,9 @@
 package offsets
 
 import (
+	"bytes"
 	"encoding/hex"
+	"errors"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -62,5 +64,33 @@ func TestUncertainLossGolden(t *testing.T) {
 	want := PartitionOffset{Topic: "t", Offset: 7}
 	if len(all) != 1 || len(all[0].Offsets) != 1 || all[0].Offsets[0] != want {
 		t.Errorf("got %+v, want only one group with %+v", all, want)
+	}
+}
+
+func TestPlaceholdersLeaveTheLog(t *testing.T) {
+	placeholder := kmsg.NewOffsetCommitValue()
+	placeholder.Version, placeholder.Offset = offsetValueVersion, -1
+	placeholder.UnknownTags.Set(lossTag, nil)
+	unused, replaced := offsetRecordKey("g", offsetKey{"t", 0}), offsetRecordKey("g", offsetKey{"t", 1})
+
+	mgr := New(Config{}, fakeGroupTypes{})
+	producer := coordination.Producer{ID: 9, Transactional: true}
+	if err := errors.Join(
+		mgr.Replay(coordination.NoProducer, coordination.Record{Key: unused, Value: placeholder.AppendTo(nil)}),
+		mgr.Replay(coordination.NoProducer, coordination.Record{Key: replaced, Value: placeholder.AppendTo(nil)}),
+		mgr.Replay(producer, offsetRecord("g", offsetKey{"t", 1}, committedOffset{offset: 7})),
+	); err != nil {
+		t.Fatal(err)
+	}
+
+	// A tombstone for the second placeholder would undo the transaction's commit.
+	mgr.ApplyRetention(0)
+	mgr.ApplyRetention(0)
+	var got []coordination.Record
+	for _, w := range mgr.TakeWrites() {
+		got = append(got, w.Records...)
+	}
+	if len(got) != 1 || !bytes.Equal(got[0].Key, unused) || got[0].Value != nil {
+		t.Errorf("got %+v, want one tombstone with the key %x", got, unused)
 	}
 }

@@ -53,10 +53,6 @@ func offsetRecord(group string, k offsetKey, o committedOffset) coordination.Rec
 // readers ignore the tag.
 const expireTimeTag = 29298
 
-// lossTag is a tagged field that stored records can have, with a count that is not read. A record
-// with it and a negative offset is a placeholder for that count, and must not become a commit.
-const lossTag = 29300
-
 // offsetChange is a decoded offset commit record or tombstone.
 type offsetChange struct {
 	manager *Manager
@@ -64,6 +60,8 @@ type offsetChange struct {
 	key     offsetKey
 	offset  committedOffset
 	deleted bool
+
+	isPlaceholder bool // implies deleted; see lossTag
 }
 
 // decodeOffset decodes a regular or transactional offset record.
@@ -116,7 +114,7 @@ func (mgr *Manager) readOffset(r coordination.Record) (*offsetChange, error) {
 		case tag == mirrorVersionTag && len(value) == 8:
 			change.offset.mirrorVersion = binary.BigEndian.Uint64(value)
 		case tag == lossTag && v.Offset < 0:
-			change.deleted = true
+			change.deleted, change.isPlaceholder = true, true
 		case tag == skippedTag:
 			change.offset.skipped = true
 		}
@@ -137,6 +135,7 @@ func (o *offsetChange) Record() coordination.Record {
 
 // Apply implements coordination.Change.
 func (o *offsetChange) Apply() {
+	o.manager.notePlaceholder(o.group, o.key, o.isPlaceholder)
 	o.manager.ApplyChange(o.group, o.deleted, func(g *Group) {
 		o.offset.sequence = o.manager.nextSequence()
 		if o.deleted {

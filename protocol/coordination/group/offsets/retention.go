@@ -16,6 +16,9 @@ import (
 // The scan pauses after maxTombstonesPerScan records and resumes at the next call.
 func (mgr *Manager) ApplyRetention(now int64) (more bool) {
 	mgr.expireProducers(now)
+	if mgr.deleteSomePlaceholders() {
+		return true
+	}
 
 	ids := matchingGroupIDs(mgr.groups, anyGroup)
 	written := 0
@@ -79,8 +82,10 @@ func (g *Group) offsetKeys(ok func(offsetKey, committedOffset) bool) []offsetKey
 		}
 	}
 
-	slices.SortFunc(keys, func(a, b offsetKey) int {
-		return cmp.Or(cmp.Compare(a.topic, b.topic), cmp.Compare(a.partition, b.partition))
-	})
+	slices.SortFunc(keys, compareOffsetKeys)
 	return keys
+}
+
+func compareOffsetKeys(a, b offsetKey) int {
+	return cmp.Or(cmp.Compare(a.topic, b.topic), cmp.Compare(a.partition, b.partition))
 }
