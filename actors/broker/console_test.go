@@ -376,7 +376,7 @@ func TestConsoleShowsAllGroupTypes(t *testing.T) {
 	sendHeartbeat(t, client, idle)
 
 	page := getPage(t, b, "/console/groups")
-	checkContains(t, page, `<td>share<td class="n">1<td class="n">2`, `<td>streams<td class="n">1`,
+	checkContains(t, page, `<td>share<td class="n">1<td class="n">–`, `<td>streams<td class="n">1`,
 		`<td>consumer<td class="n">1<td class="n">–`)
 	checkContains(t, getPage(t, b, "/console/group?name=crew"), "t-0", "AAAAAAAAAAAAAAAAAAAAAQ", "share")
 	checkContains(t, getPage(t, b, "/console/group?name=counting"), "streams", `<th scope="row" class="code">one`)
