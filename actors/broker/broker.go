@@ -111,6 +111,7 @@ func (b *Broker) startTelemetry() (err error) {
 
 // startNode opens the audit log and starts the node.
 func (b *Broker) startNode() (err error) {
+	b.nodeConfig.AuditSettings = b.hooks.Audit.Settings()
 	if b.hooks.Audit.File != "" {
 		b.nodeConfig.Audit, err = audit.Open(b.hooks.Audit)
 		if err != nil {

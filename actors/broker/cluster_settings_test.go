@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -19,6 +20,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/broker/hooks"
 	"github.com/troupe-mq/troupe/actors/monitoring/clusterhealth"
 	"github.com/troupe-mq/troupe/actors/node"
+	"github.com/troupe-mq/troupe/actors/security/audit"
 	"github.com/troupe-mq/troupe/actors/security/authz"
 	"github.com/troupe-mq/troupe/actors/transport"
 	"github.com/troupe-mq/troupe/protocol/configdef"
@@ -67,6 +69,14 @@ func (c *settingsCluster) launch(id metadata.NodeID, settings map[string]string)
 
 	config.Settings = map[string]string{"log.retention.check.interval.ms": "20", "log.cleaner.backoff.ms": "100"}
 	maps.Copy(config.Settings, settings)
+
+	allowed, err := audit.ParseOperations(settings["audit.allowed.operations"])
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	hooksOf(&config).Audit = audit.Options{File: settings["audit.log"], Allowed: allowed}
+	maps.DeleteFunc(config.Settings, func(name, _ string) bool { return strings.HasPrefix(name, "audit.") })
+
 	c.brokers[id] = startBroker(c.t, config)
 }
 
@@ -216,6 +226,9 @@ func clusterSettingValues(t *testing.T) (cluster, changed map[string]string) {
 		configdef.AuthorizerClass: {configdef.StandardAuthorizer, ""},
 		configdef.SuperUsers:      {"User:admin", "User:other"},
 		configdef.AllowEveryone:   {"true", "false"},
+
+		"audit.log":                {filepath.Join(t.TempDir(), "audit.log"), ""},
+		"audit.allowed.operations": {"Alter", "Delete"},
 
 		"object.store.url":                 {objstore.FileURL(t.TempDir()), objstore.FileURL(t.TempDir())},
 		"remote.log.storage.system.enable": {"true", "false"},
@@ -444,5 +457,29 @@ func TestRetentionRollsOutWhileClusterGrows(t *testing.T) {
 	c.awaitEmpty("ledger")
 	if got := c.reported(clusterhealth.SettingsDiffer); got != nil {
 		t.Errorf("got the differences %q after the last restart, want none", got)
+	}
+}
+
+func TestDifferentAuditSettingsAreReportedAndWithholdNoReplicas(t *testing.T) {
+	t.Parallel()
+	audited := func(operations string) map[string]string {
+		return map[string]string{
+			"audit.log": filepath.Join(t.TempDir(), "audit.log"), "audit.allowed.operations": operations,
+		}
+	}
+	c := startSettingsCluster(t, audited("Alter,Delete"))
+
+	c.start(4, map[string]string{"audit.allowed.operations": "Alter,Delete"})
+	want := []string{"audit.log differs: set on nodes [1 2 3], empty on nodes [4]"}
+	if got := c.reported(clusterhealth.SettingsDiffer); !slices.Equal(got, want) {
+		t.Errorf("got the problems %q, want %q", got, want)
+	}
+	if err := c.node(1).Image().CheckSettingsMatch([]metadata.NodeID{4}); err != nil {
+		t.Errorf("node 4 may receive no replicas: %v", err)
+	}
+
+	c.start(4, audited("delete, alter"))
+	if got := c.reported(clusterhealth.SettingsDiffer); len(got) > 0 {
+		t.Errorf("got the problems %q for another path and another spelling, want none", got)
 	}
 }

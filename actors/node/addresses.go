@@ -56,7 +56,7 @@ func (n *Node) registration() metadata.Node {
 
 		RegistryURL:     n.local.config.Registry.URL,
 		StartedCordoned: cordoned != "",
-		Settings:        n.local.nodeCtx.Config.ClusterSettings(),
+		Settings:        n.comparedSettings(),
 	}
 
 	for _, l := range addrs.Listeners {
@@ -74,4 +74,13 @@ func (n *Node) registration() metadata.Node {
 func hasFixedPort(address string) bool {
 	_, port, err := net.SplitHostPort(address)
 	return err == nil && port != "0"
+}
+
+// comparedSettings returns the node's value for metadata.Node.Settings.
+func (n *Node) comparedSettings() map[string]string {
+	texts := n.local.nodeCtx.Config.ClusterSettings()
+	for name, value := range n.local.config.AuditSettings {
+		texts[name] = value.ComparableText()
+	}
+	return texts
 }

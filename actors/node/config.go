@@ -16,6 +16,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/schemaregistry/host"
 	"github.com/troupe-mq/troupe/actors/security/audit"
 	"github.com/troupe-mq/troupe/actors/transport"
+	"github.com/troupe-mq/troupe/protocol/configdef"
 	"github.com/troupe-mq/troupe/raft"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
@@ -95,10 +96,11 @@ type Config struct {
 	Memory                int64 // process memory limit in bytes; 0 if unknown
 	Cores                 int   // CPUs that the node can use; 0 selects the limits of a small machine
 	Logger                *slog.Logger
-	Level                 *slog.LevelVar  // Logger's level, adjustable by clients; nil if fixed
-	Tracer                *tracing.Tracer // nil while tracing is off
-	Audit                 *audit.Log      // records authorization decisions; nil disables auditing
-	History               *history.Store  // console history served to peers; nil if disabled
+	Level                 *slog.LevelVar   // Logger's level, adjustable by clients; nil if fixed
+	Tracer                *tracing.Tracer  // nil while tracing is off
+	Audit                 *audit.Log       // records authorization decisions; nil disables auditing
+	AuditSettings         configdef.Values // see audit.Options.Settings
+	History               *history.Store   // console history served to peers; nil if disabled
 
 	TraceBuffer *tracebuffer.Buffer // receives the spans of Tracer; nil if disabled
 

@@ -43,7 +43,8 @@ func advisory(s Setting) Setting    { return withScope(ClusterAdvisory, s) }
 func longest(s Setting) Setting     { return withScope(ClusterLongest, s) }
 func unanimous(s Setting) Setting   { return withScope(ClusterUnanimous, s) }
 
-// ClusterSettings lists the broker settings that are not PerNode, sorted by name.
+// ClusterSettings lists the broker settings that are not PerNode and the audit settings, sorted by
+// name.
 var ClusterSettings = selectClusterSettings()
 
 func selectClusterSettings() (all []*Setting) {
@@ -52,7 +53,27 @@ func selectClusterSettings() (all []*Setting) {
 			all = append(all, &BrokerSettings[at])
 		}
 	}
+
+	all = append(all, &auditLog, &auditOperations)
+	slices.SortFunc(all, func(a, b *Setting) int { return strings.Compare(a.Name, b.Name) })
 	return all
+}
+
+// The audit settings are node settings, which Kafka's APIs do not describe. They are defined here
+// only to be compared.
+var (
+	auditLog        = advisory(Setting{Name: "audit.log", Type: kmsg.ConfigTypeString, visibility: Public})
+	auditOperations = advisory(Setting{Name: "audit.allowed.operations", Type: kmsg.ConfigTypeList, visibility: Public})
+)
+
+// AuditValues returns the compared values of a node's audit settings. They omit the path of the log,
+// which may differ between nodes.
+func AuditValues(hasLog bool, operations []string) Values {
+	values := Values{auditOperations.Name: {setting: &auditOperations, text: strings.Join(operations, ",")}}
+	if hasLog {
+		values[auditLog.Name] = Value{setting: &auditLog, text: "set"}
+	}
+	return values
 }
 
 // ComparableText returns a text that is equal for equivalent values. Of a URL, it retains only the

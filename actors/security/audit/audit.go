@@ -12,6 +12,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net/netip"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -49,6 +50,20 @@ type Options struct {
 	Version string // build version
 	Logger  *slog.Logger
 	Fatal   func(error) // receives any panic of the writer goroutine
+}
+
+// Settings returns the values that nodes compare, so that a node that logs less is noticed.
+func (o Options) Settings() configdef.Values {
+	operations := o.Allowed
+	if slices.Contains(operations, authz.All) {
+		operations = []authz.Operation{authz.All}
+	}
+
+	var names []string
+	for _, op := range operations {
+		names = append(names, op.String())
+	}
+	return configdef.AuditValues(o.File != "", names)
 }
 
 // Decision is the result of one authorization check.
