@@ -83,11 +83,7 @@ func describeCommand(image *metadata.Image, c metadata.Command) []Change {
 		change = NewChange("partition.reverted", "partition reassignment canceled").
 			onPartition(image, c.CancelMove.RaftGroup)
 	case c.UpdateFeatures != nil:
-		formatUpdate := func(u metadata.FeatureUpdate) string { return fmt.Sprint(u.Name, "=", u.Level) }
-		formatCurrent := func(u metadata.FeatureUpdate) string { return fmt.Sprint(u.Name, "=", image.Feature(u.Name)) }
-		change = NewChange("feature.changed", "feature levels changed",
-			"features", List(c.UpdateFeatures.Updates, formatUpdate),
-			"previous", List(c.UpdateFeatures.Updates, formatCurrent))
+		change = featuresChanged(image, c.UpdateFeatures.Updates)
 	case c.DrainNode != nil:
 		change = NewChange("admin.decommission", "node decommissioning requested", "peer", c.DrainNode.Node).
 			On(authz.Alter, ClusterPart(fmt.Sprint("broker ", c.DrainNode.Node)))
@@ -114,6 +110,19 @@ func describeSecurityCommand(image *metadata.Image, c metadata.Command) (all []C
 		return []Change{tokensChanged(image, c.AlterTokens)}
 	}
 	return all
+}
+
+func featuresChanged(image *metadata.Image, updates []metadata.FeatureUpdate) Change {
+	formatUpdate := func(u metadata.FeatureUpdate) string { return fmt.Sprint(u.Name, "=", u.Level) }
+	formatCurrent := func(u metadata.FeatureUpdate) string { return fmt.Sprint(u.Name, "=", image.Feature(u.Name)) }
+	var resources []authz.Resource
+	for _, u := range updates {
+		resources = append(resources, ClusterPart("feature "+formatUpdate(u)))
+	}
+
+	change := NewChange("feature.changed", "feature levels changed",
+		"features", List(updates, formatUpdate), "previous", List(updates, formatCurrent))
+	return change.On(authz.Alter, resources...)
 }
 
 func tokensChanged(image *metadata.Image, c *metadata.AlterTokens) Change {

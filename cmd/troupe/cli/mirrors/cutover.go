@@ -109,6 +109,9 @@ transaction. If the command is interrupted, run it again.`,
 			return err
 		}
 		status = status.Filter(selected)
+		if topics != "" && len(status.Partitions) == 0 {
+			return fmt.Errorf("no topic of mirror %q matches %q", name, topics)
+		}
 
 		var open int64
 		for _, part := range status.Partitions {

@@ -143,8 +143,10 @@ func (r *registry) contextDeleteCommand() *cobra.Command {
 					err = errors.New("the default context cannot be deleted")
 				case !slices.Contains(existing, name):
 					err = errors.New("context not found (run `troupe registry context list` to list contexts)")
+				case d.PlanOnly():
+					err = s.checkContextEmpty(ctx, name)
 				default:
-					err = d.execute(func(sr.DeleteHow) error { return s.DeleteContext(ctx, name) })
+					err = s.DeleteContext(ctx, name)
 				}
 				all = append(all, newResult(name, d.resultText(), err))
 			}

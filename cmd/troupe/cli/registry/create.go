@@ -91,6 +91,12 @@ func (o *createOptions) checkOptionsApplied(id int, registered sr.SubjectSchema)
 // printPlan reports the effect of registering the schema without registering it.
 func (o *createOptions) printPlan(ctx context.Context, s *session, subject string) error {
 	existing, err := s.findByContent(ctx, subject, o.schema)
+	if hasErrorCode(err, sr.ErrSubjectNotFound, sr.ErrSchemaNotFound) {
+		if err := cmp.Or(s.checkWritable(ctx, subject), s.checkReferences(ctx, subject, o.schema)); err != nil {
+			return s.PrintResults([]cli.Result{newResult(subject, "", err)})
+		}
+	}
+
 	switch {
 	case hasErrorCode(err, sr.ErrSubjectNotFound):
 		return s.PrintResults([]cli.Result{

@@ -31,11 +31,11 @@ func (d *deleteOptions) resultText() string {
 	return cli.IfElse(d.PlanOnly(), "would be deleted", "deleted") + cli.IfElse(d.permanent, " permanently", "")
 }
 
-// execute performs the deletion unless only a plan is requested. Registries require a soft delete
-// before a permanent delete.
-func (d *deleteOptions) execute(remove func(sr.DeleteHow) error) error {
+// execute performs a deletion in subject, or checks it if only a plan is requested. Registries
+// require a soft delete before a permanent delete.
+func (d *deleteOptions) execute(ctx context.Context, s *session, subject string, remove func(sr.DeleteHow) error) error {
 	if d.PlanOnly() {
-		return nil
+		return s.checkWritable(ctx, subject)
 	}
 
 	// The soft delete reports "not found" for an item that is already soft-deleted, which must not
@@ -68,7 +68,7 @@ func (r *registry) subjectDeleteCommand() *cobra.Command {
 			all := mapSubjects(ctx, s, 1, args, func(ctx context.Context, subject string) cli.Result {
 				versions, err := s.versionNumbers(withDeleted(ctx, d.permanent), subject)
 				if err == nil {
-					err = d.execute(func(how sr.DeleteHow) error {
+					err = d.execute(ctx, s, subject, func(how sr.DeleteHow) error {
 						_, err := s.DeleteSubject(ctx, subject, how)
 						return err
 					})
@@ -103,7 +103,7 @@ func (r *registry) schemaDeleteCommand() *cobra.Command {
 
 			found, err := s.fetchVersion(withDeleted(ctx, d.permanent), args[0], v)
 			if err == nil {
-				err = d.execute(func(how sr.DeleteHow) error {
+				err = d.execute(ctx, s, args[0], func(how sr.DeleteHow) error {
 					return s.DeleteSchema(ctx, args[0], found.Version, how)
 				})
 			}

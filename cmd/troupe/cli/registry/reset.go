@@ -73,6 +73,9 @@ func (st setting) applyReset(ctx context.Context, s *session, item resetPlan, pl
 		_, err := s.SubjectVersions(ctx, item.subject)
 		return newResult(name, "has no override", err)
 	case planOnly:
+		if err == nil && st.needsWritableMode {
+			err = s.checkWritable(ctx, item.subject)
+		}
 		return newResult(name, "is "+item.value+", would be reset"+
 			cli.IfElse(item.otherFields != "", ", and lose "+item.otherFields, ""), err)
 	case err == nil:

@@ -28,6 +28,7 @@ type setting struct {
 	forceHelp            string // help for --force; empty if unsupported
 	purgeValue           string // value that purges soft-deleted schemas, if any
 	relatedConfig        string // other configuration that a reset also deletes
+	needsWritableMode    bool   // a read-only mode rejects changes
 }
 
 var compatibilitySetting = setting{
@@ -48,6 +49,8 @@ Append _TRANSITIVE to BACKWARD, FORWARD or FULL to check against all previous ve
 	path:          "/config",
 	field:         "compatibility",
 	relatedConfig: "an alias, normalize, metadata, rule sets",
+
+	needsWritableMode: true,
 }
 
 var modeSetting = setting{
@@ -244,7 +247,7 @@ func (r *registry) settingSetCommand(k setting) *cobra.Command {
 			all := mapSubjects(ctx, s, concurrentChanges(includeGlobal), targetSubjects(args, includeGlobal),
 				func(ctx context.Context, subject string) cli.Result {
 					if a.PlanOnly() {
-						return k.planSet(ctx, s, subject, planText)
+						return k.planSet(ctx, s, subject, planText, value == k.purgeValue && !force)
 					}
 					return k.setValue(ctx, s, subject, value)
 				})
@@ -268,8 +271,16 @@ func addApprovalFlags(c *cobra.Command, a *cli.Approval, needed bool, condition 
 	c.Flags().Lookup("yes").Hidden = !needed
 }
 
-func (st setting) planSet(ctx context.Context, s *session, subject, planText string) cli.Result {
+// planSet describes a change of the setting. isImport means that it requests IMPORT without --force.
+func (st setting) planSet(ctx context.Context, s *session, subject, planText string, isImport bool) cli.Result {
 	current, err := st.effectiveValue(ctx, s, subject)
+	switch {
+	case err != nil:
+	case st.needsWritableMode:
+		err = s.checkWritable(ctx, subject)
+	case isImport && current != st.purgeValue:
+		err = s.checkImportable(ctx, subject)
+	}
 	return newResult(displayName(subject), "is "+current+", "+planText, err)
 }
 
