@@ -6,6 +6,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/node/internal/controller"
 	"github.com/troupe-mq/troupe/actors/node/recovery"
 	"github.com/troupe-mq/troupe/actors/topicadmin"
+	"github.com/troupe-mq/troupe/protocol/adminapi"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
@@ -54,4 +55,14 @@ func (n *Node) SubmitAdminCommand(ctx context.Context, c metadata.Command) error
 // SetReadOnlyReplicas sets the number of read-only replicas for every partition of a topic.
 func (n *Node) SetReadOnlyReplicas(ctx context.Context, topic string, readers int) error {
 	return topicadmin.SetReadOnlyReplicas(ctx, n.local, topic, readers)
+}
+
+// Connections returns up to limit client connections of this node that match filter.
+func (n *Node) Connections(filter string, limit int) []adminapi.Connection {
+	return n.local.trafficMon.Connections(filter, limit)
+}
+
+// ClusterConnections is like Connections for all nodes.
+func (n *Node) ClusterConnections(ctx context.Context, filter string, limit int) adminapi.ConnectionList {
+	return n.local.trafficMon.ClusterConnections(ctx, filter, limit)
 }

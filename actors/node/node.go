@@ -108,11 +108,6 @@ func (n *Node) HealthView() *nodehealth.View { return n.local.nodeCtx.Health() }
 // Stages returns the cumulative latency of produce requests by stage.
 func (n *Node) Stages() latency.Snapshot { return n.stages.Read() }
 
-// Clients returns up to limit client connections that match filter. See server.Server.
-func (n *Node) Clients(filter string, limit int) []server.Client {
-	return n.server.Clients(filter, limit)
-}
-
 // HTTPMemory returns the memory budgets for the node's HTTP servers.
 func (n *Node) HTTPMemory() server.HTTPMemory { return n.server.HTTPMemory() }
 

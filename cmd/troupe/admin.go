@@ -106,7 +106,7 @@ func (a *adminClient) request(ctx context.Context, method, path string, q url.Va
 	}
 
 	// Another node would answer a node-specific request, such as a readiness check, about itself.
-	clusterWide := strings.HasPrefix(path, "/admin/") && path != "/admin/connections"
+	clusterWide := strings.HasPrefix(path, "/admin/") && path != nodeConnectionsPath
 	if !clusterWide {
 		s.Addresses = s.Addresses[:1]
 	}

@@ -1,6 +1,8 @@
 package main
 
 import (
+	"errors"
+	"fmt"
 	"net/http"
 	"net/url"
 	"strconv"
@@ -11,30 +13,45 @@ import (
 	"github.com/troupe-mq/troupe/protocol/adminapi"
 )
 
+// nodeConnectionsPath lists the connections of only the node that receives the request.
+const nodeConnectionsPath = "/admin/connections"
+
 func connectionsCommand(a *adminClient) *cobra.Command {
 	var asJSON bool
 	var filter string
 	var count int
 	c := &cobra.Command{
 		Use:   "connections",
-		Short: "List a node's client connections with their address, user, software and mechanism",
+		Short: "List the client connections of all nodes with their address, user, software and mechanism",
 		Args:  cobra.NoArgs,
-		Long: "List client connections to the node at --address, oldest first. " +
-			"In-flight requests are usually long polls.",
+		Long: "List the client connections of all nodes, oldest first. In-flight requests are usually long polls. " +
+			"If a node does not respond, the command lists the other connections and exits with 1.",
 		RunE: func(c *cobra.Command, _ []string) error {
-			var all []adminapi.Connection
+			p := cli.NewPrinter(c, ifElse(asJSON, "json", "text"))
+
 			// Request one extra connection to detect truncation.
 			q := url.Values{"filter": {filter}, "count": {strconv.Itoa(count + 1)}}
-			if err := a.requestJSON(c.Context(), http.MethodGet, "/admin/connections", q, &all); err != nil {
+			var list adminapi.ConnectionList
+			err := a.requestJSON(c.Context(), http.MethodGet, "/admin/connections/all", q, &list)
+			if errors.As(err, new(notFoundError)) {
+				p.Notef("the list is incomplete: the node at %s has an older version, and lists only its own "+
+					"connections; repeat the command with the --address of each other node", a.redactedURL())
+				err = a.requestJSON(c.Context(), http.MethodGet, nodeConnectionsPath, q, &list.Connections)
+			}
+			if err != nil {
 				return err
 			}
 
-			p := cli.NewPrinter(c, ifElse(asJSON, "json", "text"))
+			all := list.Connections
 			if len(all) > count {
 				all = all[:count]
 				p.Notef("showing the first %d connections; use --filter or increase --count (maximum 9999)", count)
 			}
-			return p.PrintRows(all)
+			if err := p.PrintRows(all); err != nil || len(list.MissingNodes) == 0 {
+				return err
+			}
+			return runtimeError{fmt.Errorf("the list may be incomplete: it lacks the connections of the nodes %v, which "+
+				"did not respond or have an older version; try the --address of each", list.MissingNodes)}
 		},
 	}
 

@@ -31,6 +31,7 @@ const openAPIPath = "../../docs/reference/openapi.yaml"
 // bodyTypes lists the JSON request and response bodies of the admin API.
 var bodyTypes = []any{
 	adminapi.BackupEvent{}, adminapi.BackupList{}, adminapi.ClusterStatus{}, adminapi.Connection{},
+	adminapi.ConnectionList{},
 	adminapi.DecommissionPlan{}, adminapi.MirrorAttachment{}, adminapi.MirrorDefinition{}, adminapi.MirrorPromotion{},
 	adminapi.MirrorCreation{}, adminapi.MirrorRecopy{}, adminapi.MirrorAttachments{},
 	adminapi.MirrorStatus{}, adminapi.MirrorSummary{}, adminapi.Moves{}, adminapi.NodeStatus{},

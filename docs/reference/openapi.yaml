@@ -765,6 +765,28 @@ paths:
             application/json:
               schema: {type: [array, "null"], items: {$ref: "#/components/schemas/Connection"}}
         default: {$ref: "#/components/responses/Error"}
+  /admin/connections/all:
+    get:
+      operationId: listClusterConnections
+      summary: List the Kafka client connections of all nodes
+      parameters:
+        - name: filter
+          in: query
+          description: Return only connections that match this text.
+          schema: {type: string}
+          example: troupe
+        - name: count
+          in: query
+          description: Maximum number of connections. The default is 1,000 and the limit is 10,000.
+          schema: {type: integer}
+          example: 10
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/ConnectionList"}
+        default: {$ref: "#/components/responses/Error"}
   /healthz:
     get:
       operationId: checkLiveness
@@ -972,6 +994,7 @@ components:
     Connection:
       type: object
       properties:
+        node: {anyOf: [{type: integer, format: int32}, {type: "null"}]}
         listener: {type: string}
         address: {type: string}
         principal: {type: string}
@@ -980,6 +1003,11 @@ components:
         connected_at: {type: string}
         in_flight_requests: {type: integer, format: int64}
         mechanism: {type: string}
+    ConnectionList:
+      type: object
+      properties:
+        connections: {type: [array, "null"], items: {$ref: "#/components/schemas/Connection"}}
+        missing_nodes: {type: [array, "null"], items: {type: integer, format: int32}}
     DecommissionPlan:
       type: object
       properties:

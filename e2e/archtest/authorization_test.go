@@ -44,6 +44,7 @@ var uncheckedLookupAllowlist = map[string]string{
 	"group_offset_commit.go":           "resolves topic IDs before authorizing",
 	"group_offset_fetch.go":            "resolves topic IDs before authorizing",
 	"group_streams_heartbeat.go":       "authorizes the topics in the topology",
+	"request_coverage.go":              "looks up an internal topic",
 	"request_failures.go":              "the produce request was authorized before its append",
 	"share_group_describe.go":          "authorizes the topics in the response",
 	"topic_delete.go":                  "Delete permission on the cluster covers all topics",

@@ -102,8 +102,8 @@ func TestUserDeletionClosesConnections(t *testing.T) {
 	inprocess.AwaitMetadata(t, c) // A node could otherwise pass without having seen the new passwords.
 	for id := 1; id <= 3; id++ {
 		node := hooks.Node(c.Broker(id))
-		polltest.Until(t, "the connection closes", func() bool { return len(node.Clients("User:deleted", 1)) == 0 })
-		if len(node.Clients("User:rotated", 1)) == 0 {
+		polltest.Until(t, "the connection closes", func() bool { return len(node.Connections("User:deleted", 1)) == 0 })
+		if len(node.Connections("User:rotated", 1)) == 0 {
 			t.Errorf("node %d closed a connection after a password change", id)
 		}
 	}

@@ -144,6 +144,7 @@ type RestartCheck struct {
 
 // Connection is an element of the GET /admin/connections response.
 type Connection struct {
+	Node             *int32    `json:"node"` // nil if the node has an older version
 	Listener         string    `json:"listener"`
 	Address          string    `json:"address"` // host:port
 	Principal        string    `json:"principal"`
@@ -152,6 +153,12 @@ type Connection struct {
 	ConnectedAt      time.Time `json:"connected_at"`
 	InFlightRequests int64     `json:"in_flight_requests"`
 	Mechanism        string    `json:"mechanism"` // SASL mechanism or mTLS; empty if anonymous
+}
+
+// ConnectionList is the response body of GET /admin/connections/all.
+type ConnectionList struct {
+	Connections  []Connection `json:"connections"`   // oldest first
+	MissingNodes []int32      `json:"missing_nodes"` // nodes whose connections are unknown
 }
 
 // Replica is an element of the GET /admin/topic response.

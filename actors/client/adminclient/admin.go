@@ -26,8 +26,8 @@ type Client struct {
 	// Reserve, if not nil, is called with the estimated memory for a group's partitions before they
 	// are expanded. Its error becomes the error of that group.
 	Reserve func(bytes int64) error
-	// MayDescribe, if not nil, reports the user's permission for a topic. ListGroups then needs no
-	// list of all topics, and reports a moving coordinator without retrying.
+	// MayDescribe, if not nil, reports the user's permission for a topic. A listing then needs no
+	// list of all topics.
 	MayDescribe func(topic string) bool
 }
 

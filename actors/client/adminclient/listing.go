@@ -1,7 +1,6 @@
 package adminclient
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,10 +8,10 @@ import (
 	"slices"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/troupe-mq/troupe/actors/component/clusterinfo"
 	"github.com/troupe-mq/troupe/protocol/backoff"
 )
 
@@ -32,54 +31,110 @@ func (e IncompleteListError) Error() string { return "the list may be incomplete
 // Unwrap returns the cause.
 func (e IncompleteListError) Unwrap() error { return e.Err }
 
-// ListGroups replaces the method of kadm, which silently omits the groups of a moving coordinator.
-// The result can be partial after an error.
-func (cl Client) ListGroups(ctx context.Context, states ...string) (kadm.ListedGroups, error) {
-	const stateTopic = "__consumer_offsets"
-	list := func([]int32) (kadm.ListedGroups, error) { return cl.Client.ListGroups(ctx, states...) }
-	if cl.MayDescribe == nil {
-		return ListFromCoordinators(ctx, cl.Raw, stateTopic, cl.CoordinatorTimeout, list)
-	}
-	if !cl.MayDescribe(stateTopic) {
-		return list(nil)
-	}
-
-	before, leaderErr := describeLeaders(ctx, cl.Raw, stateTopic)
-	listed, err := list(nil)
-	return listed, cmp.Or(err, asFailover(leaderErr), before.checkUnchanged(ctx, cl.Raw, stateTopic))
+// BrokerList is one broker's response to a list request.
+type BrokerList[T any] struct {
+	Entries []T
+	Tags    kmsg.Tags // of the response
 }
 
-// ListFromCoordinators lists entries that are stored in stateTopic. list must query at least the
-// given brokers, or all if that slice is nil. If a coordinator is unreachable or moves during the
-// listing, it waits up to timeout for new coordinators and repeats the listing. It cannot detect a
-// move if the user may not describe stateTopic.
+// CoordinatorListFunc sends a request with clusterinfo.CoverageTag to at least the given brokers, or
+// to all if that slice is nil. After an error, it returns the responses that it has received.
+type CoordinatorListFunc[T any] func(brokers []int32) ([]BrokerList[T], error)
+
+// ListFromCoordinators lists entries that are stored in stateTopic. If a coordinator is unreachable
+// or moves during the listing, it waits up to timeout for new coordinators and repeats the listing.
+// An entry can appear twice.
+//
+// If a broker does not know clusterinfo.CoverageTag, it compares the leaders of stateTopic instead,
+// which detects no move if the user may not describe that topic.
 func ListFromCoordinators[T any](
-	ctx context.Context, seed kmsg.Requestor, stateTopic string, timeout time.Duration,
-	list func(brokers []int32) (T, error),
-) (T, error) {
+	ctx context.Context, seed kmsg.Requestor, stateTopic string, timeout time.Duration, list CoordinatorListFunc[T],
+) ([]T, error) {
+	l := coordinatorListing[T]{seed: seed, stateTopic: stateTopic, list: list}
 	before, leaderErr := findLeaders(ctx, seed, stateTopic)
-	partial, err := list(nil)
-	err = cmp.Or(err, leaderErr)
-	if err == nil {
-		err = before.checkUnchanged(ctx, seed, stateTopic)
-	}
+	return l.run(ctx, before, leaderErr, timeout)
+}
+
+type coordinatorListing[T any] struct {
+	seed       kmsg.Requestor
+	stateTopic string
+	list       CoordinatorListFunc[T]
+}
+
+// run lists the entries. before and leaderErr are the result of a preceding lookup of the leaders.
+func (l coordinatorListing[T]) run(
+	ctx context.Context, before topicLeaders, leaderErr error, timeout time.Duration,
+) ([]T, error) {
+	first, err := l.attempt(ctx, nil, before, leaderErr)
 	if incomplete, _ := errors.AsType[IncompleteListError](err); !incomplete.IsFailover {
-		return partial, err
+		return entriesOf(first), err
 	}
 
+	_, isTagged := uncoveredPartitions(first)
 	deadline := time.Now().Add(timeout)
 	for time.Now().Before(deadline) && backoff.Sleep(ctx, ListRetryInterval) == nil {
-		leaders, err := describeLeaders(ctx, seed, stateTopic)
-		if err != nil {
-			continue
+		var leaders topicLeaders
+		var brokers []int32
+		leaderErr := errNoCoverage
+		if !isTagged {
+			if leaders, leaderErr = describeLeaders(ctx, l.seed, l.stateTopic); leaderErr != nil {
+				continue
+			}
+			brokers = leaders.brokers()
 		}
 
-		all, err := list(leaders.brokers())
-		if err == nil && leaders.checkUnchanged(ctx, seed, stateTopic) == nil {
-			return all, nil
+		if all, err := l.attempt(ctx, brokers, leaders, leaderErr); err == nil {
+			return entriesOf(all), nil
 		}
 	}
-	return partial, err
+	return entriesOf(first), err
+}
+
+var errNoCoverage = errors.New("a broker did not name the coordinators that it listed")
+
+// attempt lists the entries once, and fails if some can be missing.
+func (l coordinatorListing[T]) attempt(
+	ctx context.Context, brokers []int32, before topicLeaders, leaderErr error,
+) ([]BrokerList[T], error) {
+	all, err := l.list(brokers)
+	uncovered, isTagged := uncoveredPartitions(all)
+	switch {
+	case isTagged && uncovered == 0: // A broker that failed had no coordinator.
+		return all, nil
+	case err != nil:
+		return all, err
+	case isTagged:
+		return all, asFailover(fmt.Errorf("no coordinator is available for %d of the partitions of %s",
+			uncovered, l.stateTopic))
+	case leaderErr != nil:
+		return all, leaderErr
+	}
+	return all, before.checkUnchanged(ctx, l.seed, l.stateTopic)
+}
+
+// uncoveredPartitions counts the partitions of the state topic that no response covers. The count is
+// valid only if isTagged is set: there are responses, and each has clusterinfo.CoverageTag.
+func uncoveredPartitions[T any](all []BrokerList[T]) (count int, isTagged bool) {
+	partitions, listed := 0, make(map[int32]bool)
+	for _, response := range all {
+		coverage, found := clusterinfo.FindCoverage(&response.Tags)
+		if !found {
+			return 0, false
+		}
+
+		partitions = max(partitions, coverage.Partitions)
+		for _, p := range coverage.Listed {
+			listed[p] = true
+		}
+	}
+	return partitions - len(listed), len(all) > 0
+}
+
+func entriesOf[T any](all []BrokerList[T]) (entries []T) {
+	for _, response := range all {
+		entries = append(entries, response.Entries...)
+	}
+	return entries
 }
 
 // partitionLeader identifies one leadership of a partition.

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/troupe-mq/troupe/actors/client/adminclient"
 	"github.com/troupe-mq/troupe/actors/monitoring/diagnosis"
 	"github.com/troupe-mq/troupe/storage/panics"
 )
@@ -91,7 +92,7 @@ func LoadPermittedOffsets(
 	}
 	wg.Wait()
 
-	identifyTransactions(ctx, kadm.NewClient(client), partitions)
+	identifyTransactions(ctx, client, partitions)
 	return nil
 }
 
@@ -181,7 +182,7 @@ func (s partitionSet) loadProducers(ctx context.Context, leader *kgo.Broker) {
 }
 
 // identifyTransactions adds the coordinators' information to the partitions' open transactions.
-func identifyTransactions(ctx context.Context, admin *kadm.Client, partitions []diagnosis.PartitionOffsets) {
+func identifyTransactions(ctx context.Context, client *kgo.Client, partitions []diagnosis.PartitionOffsets) {
 	byProducer := map[int64][]*diagnosis.Transaction{}
 	for _, p := range partitions {
 		if t := p.Transaction; t != nil {
@@ -194,6 +195,10 @@ func identifyTransactions(ctx context.Context, admin *kadm.Client, partitions []
 
 	ctx, cancel := context.WithTimeout(ctx, brokerTimeout)
 	defer cancel()
+
+	// Retries and a list of all topics would delay the diagnosis.
+	admin := adminclient.Client{Client: kadm.NewClient(client), Raw: client}
+	admin.MayDescribe = func(string) bool { return false }
 	listed, err := admin.ListTransactions(ctx, slices.Collect(maps.Keys(byProducer)), nil)
 	var described kadm.DescribedTransactions
 	if len(listed) > 0 {
@@ -210,7 +215,7 @@ func identifyTransactions(ctx context.Context, admin *kadm.Client, partitions []
 		delete(byProducer, l.ProducerID)
 	}
 
-	if len(byProducer) == 0 || err != nil || !allCoordinatorsAvailable(ctx, admin) {
+	if len(byProducer) == 0 || err != nil || !allCoordinatorsAvailable(ctx, admin.Client) {
 		return
 	}
 	for _, unlisted := range byProducer {
@@ -221,7 +226,7 @@ func identifyTransactions(ctx context.Context, admin *kadm.Client, partitions []
 }
 
 // allCoordinatorsAvailable reports whether every transaction state partition is known to have a
-// leader. ListTransactions silently omits the transactions of leaderless partitions.
+// leader. Kafka silently omits the transactions of leaderless partitions.
 func allCoordinatorsAvailable(ctx context.Context, admin *kadm.Client) bool {
 	const topic = "__transaction_state"
 	metadata, err := admin.Metadata(ctx, topic)

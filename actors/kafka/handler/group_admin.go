@@ -97,9 +97,11 @@ func listGroups(c *Call) {
 	request := c.Body.(*kmsg.ListGroupsRequest)
 	r := request.ResponseKind().(*kmsg.ListGroupsResponse)
 
-	// Results may arrive before the number of coordinators is known. Start with a count that cannot
-	// reach zero, and correct it below.
-	all := &resultCollector{remaining: math.MaxInt32, done: func() { c.Respond(r) }}
+	pass := c.groupPass(&request.UnknownTags)
+	all := &resultCollector{remaining: len(pass.led) + 1, done: func() {
+		pass.tagResponse(&r.UnknownTags)
+		c.Respond(r)
+	}}
 
 	describeAll := c.isAllowedOnCluster(authz.Describe)
 	states := offsets.NewNameFilter(request.StatesFilter)
@@ -108,12 +110,13 @@ func listGroups(c *Call) {
 		return !describeAll && !c.isAllowed(authz.Describe, authz.Group, g.Group)
 	}
 
-	requested := c.ForEachGroupCoordinator(func(_ int64, coord *group.Coordinator) {
+	pass.run(func(partition int32, _ int64, coord *group.Coordinator) {
 		groups := slices.DeleteFunc(coord.List(states, types), hidden)
 		coord.AfterCommitAll(func(err *kerr.Error) {
 			all.collect(func() {
 				if err == nil {
 					r.Groups = append(r.Groups, groups...)
+					pass.cover(partition)
 				}
 			})
 		})
@@ -125,7 +128,7 @@ func listGroups(c *Call) {
 		})
 	})
 
-	all.collect(func() { all.remaining -= math.MaxInt32 - requested - 1 })
+	all.collect(func() {})
 }
 
 // deleteGroups deletes groups without members.

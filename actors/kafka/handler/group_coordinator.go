@@ -28,9 +28,10 @@ type Coordinators[C coordination.StateMachine] interface {
 	// DoLinearizable is like Do, but first confirms with a quorum that this node is still the
 	// coordinator. Use it to read committed state.
 	DoLinearizable(id string, run coordinator.Command[C], reject func(*protocol.Error))
-	// DoAll calls run or reject once for each local coordinator, and returns the number of
-	// coordinators.
-	DoAll(run coordinator.Command[C], reject func(*protocol.Error)) int
+	// LedPartitions returns the partitions of the state topic whose coordinators are local.
+	LedPartitions() []int32
+	// DoAtPartition is like Do or DoLinearizable, but selects the coordinator by its partition.
+	DoAtPartition(partition int32, linearizable bool, run coordinator.Command[C], reject func(*protocol.Error))
 }
 
 // tenantStateMachine is a coordinator that accounts for memory by tenant.

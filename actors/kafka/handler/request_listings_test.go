@@ -21,9 +21,10 @@ type queuedGroups struct {
 	passes passMailbox
 }
 
-func (g queuedGroups) DoAll(_ Command, reject func(*protocol.Error)) int {
+func (queuedGroups) LedPartitions() []int32 { return []int32{0} }
+
+func (g queuedGroups) DoAtPartition(_ int32, _ bool, _ Command, reject func(*protocol.Error)) {
 	g.passes <- reject
-	return 1
 }
 
 type queuedTransactions struct {
@@ -31,9 +32,10 @@ type queuedTransactions struct {
 	passes passMailbox
 }
 
-func (g queuedTransactions) DoAll(_ TransactionCommand, reject func(*protocol.Error)) int {
+func (queuedTransactions) LedPartitions() []int32 { return []int32{0} }
+
+func (g queuedTransactions) DoAtPartition(_ int32, _ bool, _ TransactionCommand, reject func(*protocol.Error)) {
 	g.passes <- reject
-	return 1
 }
 
 func TestListingsQueueOnePassPerTenant(t *testing.T) {

@@ -106,9 +106,10 @@ func (g *fakeGroups) DoLinearizable(id string, run Command, reject func(*protoco
 	g.Do(id, run, reject)
 }
 
-func (g *fakeGroups) DoAll(run Command, reject func(*protocol.Error)) int {
+func (*fakeGroups) LedPartitions() []int32 { return []int32{0} }
+
+func (g *fakeGroups) DoAtPartition(_ int32, _ bool, run Command, reject func(*protocol.Error)) {
 	g.Do("", run, reject)
-	return 1
 }
 
 // fakeTransactions runs and commits transaction commands synchronously on one coordinator.
@@ -123,9 +124,10 @@ func (t *fakeTransactions) DoLinearizable(id string, run TransactionCommand, rej
 	t.Do(id, run, reject)
 }
 
-func (t *fakeTransactions) DoAll(run TransactionCommand, reject func(*protocol.Error)) int {
+func (*fakeTransactions) LedPartitions() []int32 { return []int32{0} }
+
+func (t *fakeTransactions) DoAtPartition(_ int32, _ bool, run TransactionCommand, reject func(*protocol.Error)) {
 	t.Do("", run, reject)
-	return 1
 }
 
 func (t *fakeTransactions) WaitForProducerIDs(time.Duration) bool { return true }

@@ -212,10 +212,10 @@ func (c *Call) Transaction(id string, o authz.Operation) TxnHandle {
 	return TxnHandle{id: id, coordinators: c.transactions, tenant: c.Tenant}
 }
 
-// ForEachTxnCoordinator calls Transactions.DoAll. The caller must filter the results by the
-// client's permissions.
-func (c *Call) ForEachTxnCoordinator(run TransactionCommand, reject func(*protocol.Error)) int {
-	return c.transactions.DoAll(run, reject)
+// txnPass returns a pass over the local transaction coordinators. The caller must filter the results
+// by the client's permissions.
+func (c *Call) txnPass(tags *kmsg.Tags) *coordinatorPass[*txn.Coordinator] {
+	return newCoordinatorPass(c.Cluster, Coordinators[*txn.Coordinator](c.transactions), metadata.TransactionState, tags)
 }
 
 // Group authorizes operation o on a group and returns a handle to its coordinator.
@@ -259,10 +259,9 @@ func (h Handle[C]) DoLinearizable(run coordinator.Command[C], reject func(*proto
 	h.coordinators.DoLinearizable(h.id, runAs(h.tenant, run), reject)
 }
 
-// ForEachGroupCoordinator calls Groups.DoAll. The caller must filter the results by the client's
-// permissions.
-func (c *Call) ForEachGroupCoordinator(run Command, reject func(*protocol.Error)) int {
-	return c.groups.DoAll(run, reject)
+// groupPass is like txnPass for the group coordinators.
+func (c *Call) groupPass(tags *kmsg.Tags) *coordinatorPass[*group.Coordinator] {
+	return newCoordinatorPass(c.Cluster, c.groups, metadata.ConsumerOffsets, tags)
 }
 
 // topicByName looks up a topic without checking ACLs. Use it only for internal operations and for

@@ -1,7 +1,6 @@
 package handler
 
 import (
-	"math"
 	"regexp"
 	"slices"
 	"sync/atomic"
@@ -59,11 +58,10 @@ func listTransactions(c *Call) {
 		}
 	}
 
-	// Results may arrive before the number of coordinators is known. Start with a count that cannot
-	// reach zero, and correct it below.
-	l.collector = resultCollector{remaining: math.MaxInt32, done: func() { c.Go(l.respond) }}
-	requested := c.ForEachTxnCoordinator(l.listCoordinator, l.onCoordinatorError)
-	l.collector.collect(func() { l.collector.remaining -= math.MaxInt32 - requested - 1 })
+	l.pass = c.txnPass(&request.UnknownTags)
+	l.collector = resultCollector{remaining: len(l.pass.led) + 1, done: func() { c.Go(l.respond) }}
+	l.pass.run(l.listCoordinator, l.onCoordinatorError)
+	l.collector.collect(func() {})
 }
 
 // txnEntries is a list of ListTransactions response entries.
@@ -88,13 +86,14 @@ type listTxnState struct {
 	filter      txn.Filter
 	pattern     *regexp.Regexp // nil matches all IDs
 	outOfMemory atomic.Bool    // set when a memory reservation fails
+	pass        *coordinatorPass[*txn.Coordinator]
 	collector   resultCollector
 	results     []txnEntries // guarded by collector.mu
 }
 
 // listCoordinator adds one coordinator's transactions to the result once they are committed. It
 // runs on the coordinator.
-func (l *listTxnState) listCoordinator(now int64, coord *txn.Coordinator) {
+func (l *listTxnState) listCoordinator(partition int32, now int64, coord *txn.Coordinator) {
 	var entries txnEntries
 	if !l.outOfMemory.Load() {
 		entries = coord.List(now, l.filter)
@@ -102,7 +101,7 @@ func (l *listTxnState) listCoordinator(now int64, coord *txn.Coordinator) {
 	reserved := l.call.pending.GrowResponse(txnEntriesSize(entries))
 	if !reserved {
 		l.outOfMemory.Store(true)
-		l.addResult(nil)
+		l.addResult(partition, nil)
 		return
 	}
 
@@ -111,9 +110,9 @@ func (l *listTxnState) listCoordinator(now int64, coord *txn.Coordinator) {
 		case err != nil:
 			l.collector.collect(func() { l.releaseEntries(entries) })
 		case l.pattern == nil:
-			l.addResult(entries)
+			l.addResult(partition, entries)
 		default: // Matching can be slow and must not block the coordinator.
-			l.call.Go(func() { l.addResult(l.filterByPattern(entries)) })
+			l.call.Go(func() { l.addResult(partition, l.filterByPattern(entries)) })
 		}
 	})
 }
@@ -132,9 +131,10 @@ func (l *listTxnState) filterByPattern(entries txnEntries) (matched txnEntries) 
 
 // addResult stores one coordinator's entries. If any reservation has failed, it releases all
 // results instead.
-func (l *listTxnState) addResult(entries txnEntries) {
+func (l *listTxnState) addResult(partition int32, entries txnEntries) {
 	l.collector.collect(func() {
 		l.results = append(l.results, entries)
+		l.pass.cover(partition)
 		if l.outOfMemory.Load() {
 			l.releaseAll()
 		}
@@ -165,7 +165,9 @@ func (l *listTxnState) onCoordinatorError(err *protocol.Error) {
 func (l *listTxnState) respond() {
 	if l.outOfMemory.Load() {
 		l.response.ErrorCode = kerr.CoordinatorLoadInProgress.Code // Clients retry this error.
+		l.pass.coverage.Listed = nil
 	}
+	l.pass.tagResponse(&l.response.UnknownTags)
 
 	if all := slices.Concat(l.results...); len(all) > 0 {
 		l.response.TransactionStates = all

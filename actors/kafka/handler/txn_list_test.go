@@ -46,11 +46,15 @@ func (txnCoordinators) initProducer(coord *txn.Coordinator, id string) {
 	coord.InitProducerID(1, r, func(kmsg.Response) {})
 }
 
-func (c txnCoordinators) DoAll(run TransactionCommand, _ func(*protocol.Error)) int {
-	for _, coord := range c.coords {
-		run(1, coord)
+func (c txnCoordinators) LedPartitions() (all []int32) {
+	for i := range c.coords {
+		all = append(all, int32(i))
 	}
-	return len(c.coords)
+	return all
+}
+
+func (c txnCoordinators) DoAtPartition(partition int32, _ bool, run TransactionCommand, _ func(*protocol.Error)) {
+	run(1, c.coords[partition])
 }
 
 // suffixAuthorizer allows access to resources whose name ends with suffix.

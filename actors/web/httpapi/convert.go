@@ -2,7 +2,6 @@ package httpapi
 
 import (
 	"github.com/troupe-mq/troupe/actors/backup"
-	"github.com/troupe-mq/troupe/actors/kafka/server"
 	"github.com/troupe-mq/troupe/actors/monitoring/backlog"
 	"github.com/troupe-mq/troupe/actors/monitoring/clusterhealth"
 	"github.com/troupe-mq/troupe/actors/monitoring/diagnosis"
@@ -113,13 +112,6 @@ func toNodeStatus(s node.Status) adminapi.NodeStatus {
 		Draining: s.Draining, Replicas: s.Replicas, Leaders: s.Leaders, LeaderlessReplicas: s.Leaderless,
 		CatchingUpReplicas: s.CatchingUp, QuarantinedReplicas: s.Quarantined, SnapshotsInstalled: s.Restored,
 		DiskState: s.Disk, DiskFreeBytes: s.DiskFree, InFlight: s.InFlight,
-	}
-}
-
-func toConnection(c server.Client) adminapi.Connection {
-	return adminapi.Connection{
-		Listener: c.Listener, Address: c.Address, Principal: c.Principal, ClientID: c.ClientID,
-		Software: c.Software, Mechanism: c.Mechanism, ConnectedAt: c.Since, InFlightRequests: c.Waiting,
 	}
 }
 

@@ -2,6 +2,7 @@ package httpapi
 
 import (
 	"cmp"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -10,7 +11,6 @@ import (
 	"strconv"
 
 	"github.com/troupe-mq/troupe/actors/backup"
-	"github.com/troupe-mq/troupe/actors/kafka/server"
 	"github.com/troupe-mq/troupe/actors/mirror"
 	"github.com/troupe-mq/troupe/actors/monitoring/latency"
 	"github.com/troupe-mq/troupe/actors/node"
@@ -29,7 +29,8 @@ type Node interface {
 	Progress() adminapi.Progress
 	Versions() adminapi.Versions
 	Store() storage.Store
-	Clients(find string, limit int) []server.Client
+	Connections(filter string, limit int) []adminapi.Connection
+	ClusterConnections(ctx context.Context, filter string, limit int) adminapi.ConnectionList
 	ClusterAdmin
 }
 
@@ -112,12 +113,12 @@ func newMux(o Options) *httplimit.Mux {
 	}
 	m.HandleFunc("GET /{$}", relativeRedirect(home))
 
-	m.HandleFunc("GET /admin/connections", g.RequireDescribe(connectionsHandler(n)))
 	if o.Faults != nil {
 		m.HandleFunc("POST /dev/", httpauth.RequireLocal(http.StripPrefix("/dev", o.Faults).ServeHTTP))
 	}
 
 	registerDisruptionRoutes(m, n)
+	registerConnectionRoutes(m, n, g)
 	registerAdminRoutes(m, n, g)
 	registerMirrorRoutes(m, n, o.Mirrors, g)
 	registerDebugRoutes(m, n, g)
@@ -200,18 +201,25 @@ const (
 	maxConnectionsListed     = 10_000
 )
 
-// connectionsHandler lists up to ?count Kafka client connections that match ?filter.
-func connectionsHandler(n Node) http.HandlerFunc {
-	return func(w http.ResponseWriter, r *http.Request) {
-		count, err := strconv.Atoi(cmp.Or(r.FormValue("count"), strconv.Itoa(defaultConnectionsListed)))
-		if err != nil || count < 1 {
-			http.Error(w, "parameter \"count\" must be a positive integer", http.StatusBadRequest)
-			return
-		}
-
-		clients := n.Clients(r.FormValue("filter"), min(count, maxConnectionsListed))
-		writeJSON(w, convertAll(clients, toConnection))
+// registerConnectionRoutes adds the endpoints that list up to ?count Kafka client connections that
+// match ?filter.
+func registerConnectionRoutes(m *httplimit.Mux, n Node, g *httpauth.Gate) {
+	handle := func(route string, list func(ctx context.Context, filter string, limit int) any) {
+		m.HandleFunc(route, g.RequireDescribe(jsonHandler(func(ctx context.Context, r *http.Request) (any, error) {
+			count, err := strconv.Atoi(cmp.Or(r.FormValue("count"), strconv.Itoa(defaultConnectionsListed)))
+			if err != nil || count < 1 {
+				return nil, badRequest("parameter \"count\" must be a positive integer")
+			}
+			return list(ctx, r.FormValue("filter"), min(count, maxConnectionsListed)), nil
+		})))
 	}
+
+	handle("GET /admin/connections", func(_ context.Context, filter string, limit int) any {
+		return n.Connections(filter, limit)
+	})
+	handle("GET /admin/connections/all", func(ctx context.Context, filter string, limit int) any {
+		return n.ClusterConnections(ctx, filter, limit)
+	})
 }
 
 func writeJSON(w http.ResponseWriter, v any) {

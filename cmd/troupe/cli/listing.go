@@ -59,16 +59,29 @@ func ListFromBrokers[T any](ctx context.Context, seed kmsg.Requestor, list ListF
 }
 
 // ListFromCoordinators is like ListFromBrokers for entries that are stored in stateTopic; see
-// adminclient.ListFromCoordinators.
+// adminclient.ListFromCoordinators. list must set clusterinfo.CoverageTag in its request.
 func ListFromCoordinators[T any](
-	ctx context.Context, seed kmsg.Requestor, stateTopic string, list ListFunc[T],
+	ctx context.Context, seed kmsg.Requestor, stateTopic string,
+	list func(ctx context.Context, broker int32) (adminclient.BrokerList[T], error),
 ) ([]T, error) {
-	return adminclient.ListFromCoordinators(ctx, seed, stateTopic, listFailoverTimeout, func(ids []int32) ([]T, error) {
-		if ids == nil {
-			return ListFromBrokers(ctx, seed, list)
+	// A response stays together with its coverage, so that a broker that is abandoned adds neither.
+	var responses ListFunc[adminclient.BrokerList[T]] = func(
+		ctx context.Context, id int32,
+	) ([]adminclient.BrokerList[T], error) {
+		response, err := list(ctx, id)
+		if err != nil && len(response.Entries) == 0 {
+			return nil, err
 		}
-		return list.gather(ctx, seed, ids)
-	})
+		return []adminclient.BrokerList[T]{response}, err
+	}
+
+	return adminclient.ListFromCoordinators(ctx, seed, stateTopic, listFailoverTimeout,
+		func(ids []int32) ([]adminclient.BrokerList[T], error) {
+			if ids == nil {
+				return ListFromBrokers(ctx, seed, responses)
+			}
+			return responses.gather(ctx, seed, ids)
+		})
 }
 
 // brokerListing is the result of a ListFunc.

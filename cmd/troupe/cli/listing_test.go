@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"net"
 	"slices"
@@ -12,6 +13,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/troupe-mq/troupe/actors/client/adminclient"
+	"github.com/troupe-mq/troupe/actors/component/clusterinfo"
 )
 
 // twoBrokers is a cluster in which broker 1 is healthy. The fields describe broker 2.
@@ -61,6 +65,53 @@ func (c twoBrokers) listSince(start time.Time) ListFunc[int32] {
 	}
 }
 
+// untagged returns the responses of brokers that do not know clusterinfo.CoverageTag.
+func untagged[T any](list ListFunc[T]) func(context.Context, int32) (adminclient.BrokerList[T], error) {
+	return func(ctx context.Context, id int32) (adminclient.BrokerList[T], error) {
+		entries, err := list(ctx, id)
+		return adminclient.BrokerList[T]{Entries: entries}, err
+	}
+}
+
+// The user may not describe the state topic, whose second partition briefly has no coordinator.
+func TestListFromCoordinatorsChecksCoverage(t *testing.T) {
+	refused := &net.OpError{Op: "dial", Err: errors.New("connection refused")}
+	for name, test := range map[string]struct {
+		moveTime time.Duration
+		err      error // of broker 2
+		want     []int32
+	}{
+		"moved":                    {moveTime: time.Second, want: []int32{0, 1}},
+		"offline":                  {moveTime: time.Hour, want: []int32{0}},
+		"failed over":              {moveTime: time.Second, err: refused, want: []int32{0, 1}},
+		"failed without successor": {moveTime: time.Hour, err: refused, want: []int32{0}},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			start := time.Now()
+			got, err := ListFromCoordinators(t.Context(), twoBrokers{leader: 1}, "hidden",
+				func(_ context.Context, id int32) (list adminclient.BrokerList[int32], _ error) {
+					switch {
+					case id == 2 && test.err != nil:
+						return list, test.err
+					case id == 1 && time.Since(start) < test.moveTime:
+						list.Entries = []int32{0}
+					case id == 1:
+						list.Entries = []int32{0, 1}
+					}
+
+					coverage, err := json.Marshal(clusterinfo.Coverage{Partitions: 2, Listed: list.Entries})
+					list.Tags.Set(clusterinfo.CoverageTag, coverage)
+					return list, err
+				})
+
+			isIncomplete := errors.As(err, new(adminclient.IncompleteListError))
+			if !slices.Equal(got, test.want) || isIncomplete != (len(test.want) < 2) {
+				t.Errorf("%s: got %v, %v; want %v, and an error only if that is partial", name, got, err, test.want)
+			}
+		})
+	}
+}
+
 func TestListFromCoordinators(t *testing.T) {
 	refused := &net.OpError{Op: "dial", Err: errors.New("connection refused")}
 	one, both := []int32{1}, []int32{2, 1}
@@ -83,7 +134,7 @@ func TestListFromCoordinators(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), defaultTimeout)
 			defer cancel()
 			start := time.Now()
-			got, err := ListFromCoordinators(ctx, test.cluster, "state", test.cluster.listSince(start))
+			got, err := ListFromCoordinators(ctx, test.cluster, "state", untagged(test.cluster.listSince(start)))
 			if !slices.Equal(got, test.want) || (err == nil) != test.complete ||
 				time.Since(start).Seconds() > test.maxSeconds {
 				t.Errorf("%s: got %v, %v after %v; want %+v", name, got, err, time.Since(start), test)
@@ -100,7 +151,7 @@ func TestListFromCoordinatorsReportsOfflinePartition(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cluster := twoBrokers{leader: -1}
 		for topic, complete := range map[string]bool{"state": false, "hidden": true} {
-			got, err := ListFromCoordinators(t.Context(), cluster, topic, cluster.listSince(time.Now()))
+			got, err := ListFromCoordinators(t.Context(), cluster, topic, untagged(cluster.listSince(time.Now())))
 			if len(got) != 2 || (err == nil) != complete {
 				t.Errorf("%s: got %v, %v; want two entries and complete %v", topic, got, err, complete)
 			}
@@ -114,7 +165,7 @@ func TestListFromCoordinatorsRepeatsAfterLeaderChange(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			cluster := &twoBrokers{leader: 2}
 			got, err := ListFromCoordinators(t.Context(), cluster, "state",
-				func(_ context.Context, id int32) ([]string, error) {
+				untagged(func(_ context.Context, id int32) ([]string, error) {
 					switch {
 					case id == 1:
 						return nil, nil
@@ -123,7 +174,7 @@ func TestListFromCoordinatorsRepeatsAfterLeaderChange(t *testing.T) {
 						return nil, nil
 					}
 					return []string{"entry"}, nil
-				})
+				}))
 
 			if !slices.Equal(got, want) || (err == nil) != (want != nil) {
 				t.Errorf("%d moves: got %q, %v; want %q, or an error if that is empty", moves, got, err, want)
@@ -136,12 +187,12 @@ func TestListFromCoordinatorsReportsFailedLeaderCheck(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cluster := &twoBrokers{leader: 2}
 		got, err := ListFromCoordinators(t.Context(), cluster, "state",
-			func(_ context.Context, id int32) ([]int32, error) {
+			untagged(func(_ context.Context, id int32) ([]int32, error) {
 				if id == 2 {
 					cluster.metadataErr = errors.New("connection reset")
 				}
 				return []int32{id}, nil
-			})
+			}))
 
 		const want = "the list may be incomplete: describe state: connection reset"
 		if len(got) != 2 || err == nil || err.Error() != want {

@@ -57,8 +57,11 @@ var reportRPC = rpc.Method[traffic.Request, traffic.NodeReport]{Name: "traffic"}
 // reportTimeout limits the wait of a request for its turn.
 const reportTimeout = 3 * time.Second
 
-// RegisterRPCs registers the monitor's RPC handler.
-func (m *Monitor) RegisterRPCs(t *rpc.Registry) { reportRPC.HandleInGoroutine(t, m.handleReport) }
+// RegisterRPCs registers the monitor's RPC handlers.
+func (m *Monitor) RegisterRPCs(t *rpc.Registry) {
+	reportRPC.HandleInGoroutine(t, m.handleReport)
+	connectionsRPC.HandleInGoroutine(t, m.handleConnections)
+}
 
 // Run takes periodic measurements until the node stops.
 func (m *Monitor) Run() {

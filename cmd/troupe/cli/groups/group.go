@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/troupe-mq/troupe/actors/client/adminclient"
+	"github.com/troupe-mq/troupe/actors/component/clusterinfo"
 	"github.com/troupe-mq/troupe/actors/monitoring/diagnosis"
 	"github.com/troupe-mq/troupe/actors/sharepartition/deadletter"
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
@@ -75,18 +76,21 @@ offsets, or if one of its partitions is unavailable.`,
 // a failed broker. If groups may still be missing, it returns partial results and an error.
 func List(ctx context.Context, s *cli.Session, states, types []string) ([]Listing, error) {
 	rows, err := cli.ListFromCoordinators(ctx, s.Seed(), "__consumer_offsets",
-		func(ctx context.Context, id int32) ([]Listing, error) {
+		func(ctx context.Context, id int32) (adminclient.BrokerList[Listing], error) {
 			request := kmsg.NewPtrListGroupsRequest()
 			request.StatesFilter, request.TypesFilter = states, types
+			request.UnknownTags.Set(clusterinfo.CoverageTag, nil)
 			resp, err := request.RequestWith(ctx, s.Broker(id))
 			if err != nil {
-				return nil, err
+				return adminclient.BrokerList[Listing]{}, err
 			}
-			return listingsOf(resp, id), kerr.ErrorForCode(resp.ErrorCode)
+
+			list := adminclient.BrokerList[Listing]{Entries: listingsOf(resp, id), Tags: resp.UnknownTags}
+			return list, kerr.ErrorForCode(resp.ErrorCode)
 		})
 
 	slices.SortFunc(rows, compareListings)
-	return rows, err
+	return slices.CompactFunc(rows, func(a, b Listing) bool { return a.Group == b.Group }), err
 }
 
 func listingsOf(resp *kmsg.ListGroupsResponse, coordinator int32) (rows []Listing) {

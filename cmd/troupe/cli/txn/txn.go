@@ -14,6 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/troupe-mq/troupe/actors/client/adminclient"
+	"github.com/troupe-mq/troupe/actors/component/clusterinfo"
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
 	"github.com/troupe-mq/troupe/protocol/backoff"
 )
@@ -57,7 +59,7 @@ func listCommand(t *cli.Tool) *cobra.Command {
 		Use: "list", Aliases: []string{"ls"}, Short: "List transactional IDs and their states", Args: cobra.NoArgs,
 		RunE: t.WithSession(func(ctx context.Context, s *cli.Session, _ []string) error {
 			rows, err := cli.ListFromCoordinators(ctx, s.Seed(), "__transaction_state",
-				func(ctx context.Context, id int32) ([]txnListRow, error) { return listBroker(ctx, s, id, states) })
+				func(ctx context.Context, id int32) (txnList, error) { return listBroker(ctx, s, id, states) })
 			if err != nil && len(rows) == 0 {
 				return err
 			}
@@ -73,21 +75,25 @@ func listCommand(t *cli.Tool) *cobra.Command {
 	return c
 }
 
+type txnList = adminclient.BrokerList[txnListRow]
+
 // listBroker returns the transactional IDs that one broker coordinates.
-func listBroker(ctx context.Context, s *cli.Session, id int32, states []string) (rows []txnListRow, err error) {
+func listBroker(ctx context.Context, s *cli.Session, id int32, states []string) (txnList, error) {
 	request := kmsg.NewPtrListTransactionsRequest()
 	request.StateFilters = states
+	request.UnknownTags.Set(clusterinfo.CoverageTag, nil)
 	resp, err := request.RequestWith(ctx, s.Broker(id))
 	if err != nil {
-		return nil, err
+		return txnList{}, err
 	}
 
+	list := txnList{Tags: resp.UnknownTags}
 	for _, x := range resp.TransactionStates {
-		rows = append(rows, txnListRow{
+		list.Entries = append(list.Entries, txnListRow{
 			ID: x.TransactionalID, State: x.TransactionState, Producer: x.ProducerID, Coordinator: id,
 		})
 	}
-	return rows, kerr.ErrorForCode(resp.ErrorCode)
+	return list, kerr.ErrorForCode(resp.ErrorCode)
 }
 
 func newTxnRow(d kadm.DescribedTransaction) txnRow {
