@@ -211,13 +211,14 @@ func (l *ledger) topRates(g *groupLog, at period, a averaging) (consumed, produc
 	return consumed, produced
 }
 
-// isStalled reports whether the group has a lag in a partition without recent commits.
+// isStalled reports whether the group has no commit, or a lag in a partition without recent ones.
 func (g *groupLog) isStalled(at period) bool {
-	recently := averaging{earliest: at.begin.Add(-rateWindow)}
+	recently, hasCommit := averaging{earliest: at.begin.Add(-rateWindow)}, false
 	for _, p := range g.positions {
+		hasCommit = hasCommit || len(p.committed) > 0
 		if p.lag(at).high > 0 && len(p.committed.observed(at, recently)) < 2 {
 			return true
 		}
 	}
-	return false
+	return !hasCommit
 }

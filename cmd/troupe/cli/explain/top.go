@@ -278,11 +278,14 @@ func (m *groupMeters) observeGroup(
 		return row
 	}
 
-	var consumed float64
+	consumed, hasCommit := 0.0, false
 	for _, p := range partitions {
 		if !p.Unconsumed && p.Lag.OffsetLag() != lag.Unknown {
-			consumed = rate.Sum(consumed, m.measure(name, at, p))
+			consumed, hasCommit = rate.Sum(consumed, m.measure(name, at, p)), true
 		}
+	}
+	if !hasCommit {
+		consumed = rate.Unknown
 	}
 
 	row.Lag, row.WithoutCommit, row.ConsumedPerSecond = &total.Lag, &total.WithoutCommit, cli.RoundRate(consumed)

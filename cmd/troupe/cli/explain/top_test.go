@@ -143,3 +143,9 @@ func TestTopCatchUpTimeCountsMarkers(t *testing.T) {
 	}
 	checkRow(t, report.Groups[0].CatchUpTime, `""`)
 }
+
+func TestTopGroupWithoutCommitsHasNoRate(t *testing.T) {
+	now := backlogSample(0)
+	now.groups["g"][0].Lag.Committed, now.groups["g"][0].Unconsumed = -1, true
+	checkRow(t, new(groupMeters).observe(now, 1).Groups[0].ConsumedPerSecond, "null")
+}
