@@ -86,10 +86,12 @@ await_metadata
 @run security token create
 await_metadata
 @run security token expire
-@run security acl create
+@run security acl create --allow
 expect bills-
 @run security quota alter
 @run security tls user alice
+expect User:CN=alice
+@run security acl create --deny
 expect User:CN=alice
 @run security /metrics | grep
 expect troupe_certificate_not_after_seconds

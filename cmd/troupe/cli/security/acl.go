@@ -22,6 +22,7 @@ func ACLCommand(t *cli.Tool) *cobra.Command {
 		Example: `  troupe acl create --allow alice --operation read,describe --topic orders
   troupe acl create --allow billing --operation read --topic bills- --group billing- --prefixed
   troupe acl create --allow scheduler --operation create_tokens --user alice
+  troupe acl create --deny bob.crt --operation all --topic '*'
   troupe acl list --topic orders
   troupe acl delete --allow alice --yes`,
 	}
@@ -77,8 +78,8 @@ type ACLSpec struct {
 func (a *ACLSpec) addFlags(c *cobra.Command) {
 	f := c.Flags()
 	addPrincipalsFlag(f, &a.Allow, "allow",
-		"allowed principals; alice is short for User:alice, and * matches all users")
-	addPrincipalsFlag(f, &a.Deny, "deny", "denied principals; deny takes precedence over allow")
+		"allowed principals or certificate files; alice is short for User:alice, and * matches all users")
+	addPrincipalsFlag(f, &a.Deny, "deny", "denied principals or certificate files; deny takes precedence over allow")
 	f.StringSliceVar(&a.Hosts, "host", nil, "client IP addresses (default: any)")
 	f.StringSliceVar(&a.Operations, "operation", nil,
 		"all, read, write, create, delete, alter, describe, cluster_action, describe_configs, alter_configs, idempotent_write, create_tokens or describe_tokens")

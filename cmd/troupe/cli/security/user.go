@@ -164,7 +164,8 @@ func userDeleteCommand(t *cli.Tool) *cobra.Command {
 		Args:    cobra.MinimumNArgs(1),
 		Long: "Delete the users' SCRAM credentials and expire the delegation tokens that they own " +
 			"or created. The plan lists only the\n" +
-			"tokens that you may describe (describe_tokens). All nodes close the users' connections.",
+			"tokens that you may describe (describe_tokens). All nodes close the users' connections.\n" +
+			"The exit code is 1 if a PLAIN users file or a JAAS entry still defines a user.",
 		RunE: t.WithSession(func(ctx context.Context, s *cli.Session, args []string) error {
 			users, err := s.Admin.DescribeUserSCRAMs(ctx, args...)
 			if err != nil {
