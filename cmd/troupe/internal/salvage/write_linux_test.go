@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/troupe-mq/troupe/storage/restoremark"
 )
 
 func TestDestinationWithoutFreeBlocksPreventsStartup(t *testing.T) {
@@ -28,5 +30,21 @@ func TestDestinationWithoutFreeBlocksPreventsStartup(t *testing.T) {
 	defer plan.Close()
 	if missing := f.runSalvaged(t, plan); len(missing) > 0 {
 		t.Errorf("%d records are missing after the second attempt", len(missing))
+	}
+}
+
+// Without its marks, a salvaged copy would dial its original.
+func TestSalvageRetainsRestoreRecord(t *testing.T) {
+	dir, to := newFixture(t, false, 2).closed.write(t), t.TempDir()
+	want := restoremark.Record{Count: 2, MovedAt: 1}
+	must(t, restoremark.Write(dir, want))
+
+	plan, err := NewPlan(Options{Dir: dir, To: to, Progress: io.Discard})
+	must(t, err)
+	defer plan.Close()
+	must(t, plan.Write(t.Context()))
+
+	if got, err := restoremark.Read(to); err != nil || !got.Equal(want) {
+		t.Errorf("got %+v, %v; want %+v", got, err, want)
 	}
 }
