@@ -43,7 +43,7 @@ await_metadata
 @run deployment as_billing()
 expect '^hello$'
 @fail deployment topic create forbidden
-@run deployment bootstrap.enabled
+@run deployment bootstrap.enabled: false
 expect TOPIC_AUTHORIZATION_FAILED
 
 # Upgrade. The rolling restart also enables delegation tokens.
@@ -129,7 +129,6 @@ grep -E '^(offsets|delegation)\.' node-1/troupe.yaml >> node-4/troupe.yaml # the
 await '^4 +yes' troupe cluster moves
 await_moves
 @run scaling troupe cluster moves
-@run scaling node-$n/troupe.yaml
 @run scaling --read-replicas
 await_moves
 @run scaling topic promote
