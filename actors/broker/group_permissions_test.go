@@ -29,6 +29,13 @@ func TestGroupLagIgnoresOtherGroupsOfHiddenTopics(t *testing.T) {
 	var names []string
 	for _, topic := range []string{"hidden", "open"} {
 		produceRecords(t, admin, &kgo.Record{Topic: topic})
+		start := kadm.Offsets{topic: {0: {Topic: topic, LeaderEpoch: -1}}}
+		for _, group := range []string{topic + "-classic", topic + "-consumer"} {
+			polltest.Eventually(t, "the first commit", func(ctx context.Context) error {
+				return kadm.NewClient(admin).CommitAllOffsets(ctx, group, start)
+			})
+		}
+
 		reader := slices.Concat(options, []kgo.Opt{kgo.ConsumeTopics(topic), kgo.DisableAutoCommit()})
 		clienttest.New(t, nil, append(reader, kgo.ConsumerGroup(topic+"-classic"))...)
 		clienttest.New(t, nil, append(reader, kgo.ConsumerGroup(topic+"-consumer"), kgo.ServerSideBalancer())...)
@@ -39,7 +46,7 @@ func TestGroupLagIgnoresOtherGroupsOfHiddenTopics(t *testing.T) {
 		lags, err := client.LoadOffsetLags(ctx, names)
 		for _, name := range names {
 			total := adminclient.TotalLag(lags[name])
-			isWrong := total.IsKnown() && total.Lag != 1
+			isWrong := total.IsKnown() && (total.Lag != 1 || lags[name][0].Members == "")
 			if isWrong || total.IsKnown() != slices.Contains(known, name) {
 				return errors.Join(fmt.Errorf("%s has the lag %+v", name, lags[name]), err)
 			}
