@@ -126,9 +126,7 @@ expect 'NOT healthy'
 @run scaling configure-node.sh
 grep -E '^(offsets|delegation)\.' node-1/troupe.yaml >> node-4/troupe.yaml # the settings added since the deployment
 @run scaling start_node 4
-await '^4 +yes' troupe cluster moves
-await_moves
-@run scaling troupe cluster moves
+@run scaling until troupe cluster moves
 @run scaling --read-replicas
 await_moves
 @run scaling topic promote
