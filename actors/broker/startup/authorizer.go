@@ -36,7 +36,7 @@ func (p Protection) checkRegisteredAuthorizer(
 ) (warning string, err error) {
 	recorded := readProtection(p.dir)
 	mayLackMark := (recorded == secured || recorded == unrecorded) && !authorizerMark.IsSet(p.dir)
-	if !mayLackMark || p.hasAuthorizer || p.isLocalRun() {
+	if !mayLackMark || p.hasAuthorizer || p.isNew {
 		return "", nil
 	}
 
@@ -45,6 +45,11 @@ func (p Protection) checkRegisteredAuthorizer(
 	image, _ := storedImage()
 	if image == nil || image.Nodes[node] == nil || image.Nodes[node].Settings[configdef.AuthorizerClass] == "" {
 		return "", nil
+	}
+
+	// A local run replaces the registration, but must not end the protection.
+	if err := authorizerMark.Set(p.dir); err != nil {
+		return "", fmt.Errorf("record the authorizer of the data directory: %w", err)
 	}
 	return p.checkAuthorizerLoss()
 }

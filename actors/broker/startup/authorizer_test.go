@@ -46,12 +46,28 @@ func TestAuthorizerMarkLeavesProtectionMark(t *testing.T) {
 	}
 }
 
-func TestAuthorizerWithoutMarkFollowsRegistration(t *testing.T) {
-	registeredBy := func(id metadata.NodeID) *metadata.Image {
-		settings := map[string]string{configdef.AuthorizerClass: configdef.StandardAuthorizer}
-		return &metadata.Image{Nodes: map[metadata.NodeID]*metadata.Node{id: {ID: id, Settings: settings}}}
+// registeredBy returns an image in which a node has registered an authorizer.
+func registeredBy(id metadata.NodeID) *metadata.Image {
+	settings := map[string]string{configdef.AuthorizerClass: configdef.StandardAuthorizer}
+	return &metadata.Image{Nodes: map[metadata.NodeID]*metadata.Node{id: {ID: id, Settings: settings}}}
+}
+
+func TestAuthorizerWithoutMarkOutlivesLocalRun(t *testing.T) {
+	dir := t.TempDir()
+	createStore(t, dir)
+	registered := func() (*metadata.Image, error) { return registeredBy(1), nil }
+	if _, err := simulateStart(t, dir, "local", registered); err != nil {
+		t.Fatalf("local run: %v", err)
 	}
 
+	_, err := simulateStart(t, dir, "sasl", imageWithACLs)
+
+	if err == nil || !strings.Contains(err.Error(), "had an authorizer") {
+		t.Errorf("got error %v, want a rejection", err)
+	}
+}
+
+func TestAuthorizerWithoutMarkFollowsRegistration(t *testing.T) {
 	for name, c := range map[string]struct {
 		image              *metadata.Image
 		err                error
@@ -61,7 +77,7 @@ func TestAuthorizerWithoutMarkFollowsRegistration(t *testing.T) {
 		"registered":          {image: registeredBy(1), config: "sasl", wantErr: true},
 		"partly readable":     {image: registeredBy(1), err: errors.New("corrupt"), config: "sasl", wantErr: true},
 		"opt-out":             {image: registeredBy(1), config: "sasl insecure", wantsWarn: true},
-		"local run":           {image: registeredBy(1), config: "local"},
+		"local run":           {image: registeredBy(1), config: "local", wantsWarn: true},
 		"only on a peer":      {image: registeredBy(2), config: "sasl"},
 		"awaiting its repair": {err: errors.New("corrupt"), config: "sasl"},
 	} {
