@@ -286,5 +286,9 @@ func TestCertificateFileNamesMappedUser(t *testing.T) {
 		expect{line: "acl create --deny " + c.write("bob.key", "text") + rule, err: "found no certificate", code: 2},
 		expect{line: "acl create --deny User:missing.crt" + rule, out: "User:missing.crt"},
 		expect{line: "acl create --deny O=Acme,CN=bob" + rule, err: "pass the certificate file"},
+		expect{
+			line: applyStdin, in: "acls: [{deny: [bob.crt], operations: [read], topics: [orders]}]",
+			err: "looks like a certificate file", code: 2,
+		},
 	)
 }

@@ -140,8 +140,16 @@ func principalNames(names []string) (all []string) {
 	return all
 }
 
-// ACLs validates the spec and returns the ACLs, defaulting to any host and literal names.
+// ACLs validates the spec and returns the ACLs, defaulting to any host and literal names. It
+// rejects a certificate file, which the caller must resolve first.
 func (a *ACLSpec) ACLs() ([]acls.ACL, error) {
+	for _, name := range slices.Concat(a.Allow, a.Deny) {
+		if fileName.MatchString(name) && isCertificateFile(name) {
+			return nil, cli.Usagef("%q looks like a certificate file, but a principal is required: copy it from "+
+				"`openssl x509 -noout -subject -nameopt RFC2253`, or write User:NAME for a user with this name", name)
+		}
+	}
+
 	if len(a.Hosts) == 0 {
 		a.Hosts = []string{"*"}
 	}
