@@ -75,3 +75,23 @@ func TestPlansNameOnlyGroupsThatLoseRecords(t *testing.T) {
 		}
 	}
 }
+
+func TestPlanOfShorterDefaultNamesGroups(t *testing.T) {
+	t.Setenv("TROUPE_PROFILES", filepath.Join(t.TempDir(), "profiles.yaml"))
+	s := shell{t: t, cluster: inprocess.Start(t, troupetest.Nodes(1),
+		troupetest.Topic("orders", 1), troupetest.Topic("ledger", 1))}
+	s.checkCommands(
+		expect{line: "topic alter ledger --set retention.ms=-1"},
+		expect{line: "produce orders a b c"},
+		expect{line: "produce ledger a b c"},
+		expect{line: "group reset billing --to 1 --topic orders --yes"},
+		expect{line: "group reset auditing --to 1 --topic ledger --yes"},
+	)
+
+	got := s.run("", splitArgs("config alter broker all --set log.retention.ms=1h --dry-run")...)
+
+	plan := got.out + got.err
+	if got.code != 0 || !strings.Contains(plan, "billing (2 offsets)") || strings.Contains(plan, "auditing") {
+		t.Errorf("got exit code %d, want 0 and only the group billing in:\n%s", got.code, plan)
+	}
+}

@@ -1,6 +1,15 @@
 package adminclient
 
-import "math"
+import (
+	"context"
+	"math"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/troupe-mq/troupe/protocol/configdef"
+)
 
 // Cutoffs holds the first offset that a change retains, by topic and partition. It omits the
 // partitions that lose no records. A nil value stands for the deletion of the topics.
@@ -29,6 +38,34 @@ func CleanupCutoffs(all ...*TopicChange) Cutoffs {
 		}
 	}
 	return cutoffs
+}
+
+// DefaultCutoffs returns the cutoffs of changes of broker settings. Their records cannot be counted,
+// so they affect all groups of each topic that inherits a changed default, or cannot be described.
+func (cl Client) DefaultCutoffs(ctx context.Context, changes []kadm.AlterConfig) (Cutoffs, error) {
+	topics, err := cl.ListTopics(ctx)
+	if err != nil || len(topics) == 0 {
+		return Cutoffs{}, err
+	}
+	resources, err := cl.DescribeTopicConfigs(ctx, topics.Names()...)
+	if err != nil {
+		return Cutoffs{}, err
+	}
+
+	inheritsChange := func(c kadm.Config) bool {
+		s := configdef.Topic(c.Key)
+		isDefault := func(change kadm.AlterConfig) bool { return change.Name == s.Broker }
+		return s != nil && s.Loss != configdef.NoLoss && c.Source != kmsg.ConfigSourceDynamicTopicConfig &&
+			slices.ContainsFunc(changes, isDefault)
+	}
+
+	cutoffs := Cutoffs{}
+	for _, r := range resources {
+		if r.Err != nil || slices.ContainsFunc(r.Configs, inheritsChange) {
+			cutoffs.add(r.Name, 0, math.MaxInt64)
+		}
+	}
+	return cutoffs, nil
 }
 
 func (c Cutoffs) add(topic string, partition int32, offset int64) {

@@ -309,6 +309,9 @@ func (f *alterFlags) run(ctx context.Context, s *cli.Session, kind string, names
 		for _, name := range slices.Sorted(maps.Keys(risks)) {
 			noteRisks(s, name, risks[name])
 		}
+		if kind == "broker" && len(risks) > 0 {
+			noteUnreadUnderDefaults(ctx, s, all)
+		}
 		err = alterResources(ctx, s, kind, names, all, options)
 	}
 	if err != nil || !a.PlanOnly() {

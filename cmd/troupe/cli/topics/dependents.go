@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/troupe-mq/troupe/actors/client/adminclient"
@@ -59,6 +60,15 @@ func noteUnread(ctx context.Context, s *cli.Session, cutoffs adminclient.Cutoffs
 	for _, line := range DescribeUnread(ctx, s, cutoffs) {
 		s.Notef("%s", cli.Sanitize(line))
 	}
+}
+
+// noteUnreadUnderDefaults names the groups of the topics that inherit the changed broker settings.
+func noteUnreadUnderDefaults(ctx context.Context, s *cli.Session, changes []kadm.AlterConfig) {
+	cutoffs, err := s.Admin.DefaultCutoffs(ctx, changes)
+	if err != nil {
+		s.Notef("the groups that would lose records are unknown: %v", err)
+	}
+	noteUnread(ctx, s, cutoffs)
 }
 
 // loadGroups is like loadDependents, but returns only the groups that cutoffs affects.
