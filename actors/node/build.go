@@ -321,6 +321,9 @@ func (b *builder) initMembership() error {
 		AutoReplaceDisk:  b.config.AutoReplaceDisk,
 		ReadRestores:     b.env.ReadRestores,
 		WriteRestores:    b.env.WriteRestores,
+
+		// The controller is created later, but before the node serves any request.
+		LastCopyImpact: func(id metadata.NodeID) []string { return b.admin.LastCopyImpact(id) },
 	})
 	b.register(component{
 		name: "membership", rpcs: b.members.RegisterRPCs,

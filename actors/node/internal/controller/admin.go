@@ -88,17 +88,22 @@ func (ctl *Controller) CheckDecommission(id metadata.NodeID) error {
 
 // checkNoLastCopy rejects the decommission of a node that a pending repair may need.
 func (ctl *Controller) checkNoLastCopy(id metadata.NodeID) error {
-	image := ctl.nodeCtx.Image()
-	if node := image.Nodes[id]; node == nil || node.State == metadata.Draining {
+	if node := ctl.nodeCtx.Image().Nodes[id]; node == nil || node.State == metadata.Draining {
 		return nil // DrainNode rejects an unknown node, and a repeated request changes nothing.
 	}
 
-	risks := clusterhealth.LastCopyImpact(image, ctl.reportsOfOthers(ctl.nodeCtx.Context, id), id)
+	risks := ctl.LastCopyImpact(id)
 	if len(risks) == 0 {
 		return nil
 	}
 	return invalidRequestf("cannot decommission node %d (partitions at risk: %d): %s; run the node until the "+
 		"repair has finished or, if its disk is lost, first run troupe cluster replace %[1]d", id, len(risks), risks[0])
+}
+
+// LastCopyImpact applies clusterhealth.LastCopyImpact to the current reports of the other members.
+func (ctl *Controller) LastCopyImpact(id metadata.NodeID) []string {
+	reports := ctl.reportsOfOthers(ctl.nodeCtx.Context, id)
+	return clusterhealth.LastCopyImpact(ctl.nodeCtx.Image(), reports, id)
 }
 
 // removalReportTimeout is the timeout for the health reports that precede a node's removal. It is

@@ -45,12 +45,14 @@ func TestAdmissionReplacesLostDisk(t *testing.T) {
 		registered       metadata.Node
 		running          uint64 // incarnation at the address "a"
 		disabled, needed bool
+		lastCopies       []string
 		wantReplace      bool
 		wantRetry        string
 	}{
 		"disk is expendable": {registered: lost, running: 8, wantReplace: true},
 		"setting is off":     {registered: lost, running: 8, disabled: true},
 		"disk is needed":     {registered: lost, running: 8, needed: true, wantRetry: "no caught-up majority"},
+		"repair needs it":    {registered: lost, running: 8, lastCopies: []string{"t-0"}, wantRetry: "still needed (t-0)"},
 		"disk is in use":     {registered: lost, running: 7, wantRetry: "does not respond at a"},
 		"other address":      {registered: metadata.Node{ID: 4, Control: "b"}, running: 8, wantRetry: "respond at b"},
 		"repeated request":   {registered: metadata.Node{ID: 4, Incarnation: 8, Control: "a"}, running: 8},
@@ -58,6 +60,7 @@ func TestAdmissionReplacesLostDisk(t *testing.T) {
 	} {
 		m := newManagerWithPeer(storage.Node{NodeID: 1}, handshake{Node: 4, Incarnation: c.running},
 			Options{Replicas: new(replicamgr.Replicas)})
+		m.LastCopyImpact = func(metadata.NodeID) []string { return c.lastCopies }
 		image := metadata.NewMachine().Image()
 		image.Nodes[c.registered.ID] = &c.registered
 		if c.needed {

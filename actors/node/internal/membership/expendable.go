@@ -116,7 +116,7 @@ func (m *Manager) DiskLossBlocker(id metadata.NodeID) string {
 	// count as needing the disk.
 	needed := partitionsNeedingNode(m.nodeCtx.Image(), id, expendableRaftGroups)
 	if len(needed) == 0 {
-		return ""
+		return m.lastCopyBlocker(id)
 	}
 
 	shown := needed[:min(len(needed), 5)]
@@ -127,4 +127,18 @@ func (m *Manager) DiskLossBlocker(id metadata.NodeID) string {
 	return fmt.Sprintf("the retired disk of node %d may hold the only copy of some data: no caught-up majority "+
 		"on other nodes for %s%s. Restart the other nodes or restore the disk; if it is "+
 		"permanently lost, run troupe cluster replace %d", id, strings.Join(shown, ", "), more, id)
+}
+
+// lastCopyBlocker returns the reason why a pending repair may need a node's disk, or "" if none does.
+func (m *Manager) lastCopyBlocker(id metadata.NodeID) string {
+	if m.LastCopyImpact == nil {
+		return ""
+	}
+
+	risks := m.LastCopyImpact(id)
+	if len(risks) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("the disk of node %d is still needed (%s). Restore the disk; if it is permanently lost, run "+
+		"troupe cluster replace %[1]d --accept-data-loss", id, risks[0])
 }

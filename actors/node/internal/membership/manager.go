@@ -48,6 +48,8 @@ type Options struct {
 	HasFixedPort bool
 	// AutoReplaceDisk lets an empty disk replace the registered disk once DiskLossBlocker allows it.
 	AutoReplaceDisk bool
+	// LastCopyImpact, if set, describes the pending repairs that may need a node's disk.
+	LastCopyImpact func(metadata.NodeID) []string
 	// ReadRestores and WriteRestores are described in node.Env.
 	ReadRestores  func(dir string) (restoremark.Record, error)
 	WriteRestores func(dir string, r restoremark.Record) error
