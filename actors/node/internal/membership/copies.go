@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"slices"
 	"time"
 
 	"github.com/troupe-mq/troupe/raft/metadata"
@@ -63,15 +64,27 @@ func (m *Manager) recordMove(stored *metadata.Node) error {
 		previous, registeredCount = stored.Control, stored.Restores
 	}
 
-	r, current := m.nodeCtx.Restores(), m.nodeCtx.Registration().Control
+	// A copy on the original's host that retains peers binds the control address of a stopped member.
+	// Only its listeners then show that it has moved.
+	r, current := m.nodeCtx.Restores(), m.nodeCtx.Registration()
 	hasNewMark := r.Count > max(registeredCount, r.MovedAt)
-	if !hasNewMark || previous == "" || previous == current {
+	hasOtherAddress := previous != "" && previous != current.Control
+	hasOtherListeners := stored != nil && areDisjoint(stored.Listeners, current.Listeners)
+	if !hasNewMark || (!hasOtherAddress && !hasOtherListeners) {
 		return nil
 	}
 
 	m.nodeCtx.Log.Info("restored data directory starts at another address; ignoring the addresses of the "+
-		"original cluster", "registered", previous, "address", current)
+		"original cluster", "registered", previous, "address", current.Control)
 	return m.updateRestores(func(r *restoremark.Record) { r.MovedAt, r.Learned = r.Count, nil })
+}
+
+// areDisjoint reports whether both lists have listeners, and no address in common.
+func areDisjoint(a, b []metadata.Listener) bool {
+	isInB := func(l metadata.Listener) bool {
+		return slices.ContainsFunc(b, func(o metadata.Listener) bool { return o.Host == l.Host && o.Port == l.Port })
+	}
+	return len(a) > 0 && len(b) > 0 && !slices.ContainsFunc(a, isInB)
 }
 
 // learnRegistrations adopts the highest registered count, so that the members agree before any of

@@ -86,6 +86,28 @@ func TestMovedCopyUsesOnlyLaterRegistrations(t *testing.T) {
 }
 
 // The copy's next start is at its registered address, but node 3 has not registered again.
+func TestCopyAtRegisteredAddressMovesWithAllListeners(t *testing.T) {
+	old, other := metadata.Listener{Host: "h", Port: 9092}, metadata.Listener{Host: "h", Port: 19092}
+	for name, c := range map[string]struct {
+		listeners []metadata.Listener
+		wantMoved bool
+	}{
+		"same listener":  {listeners: []metadata.Listener{old}},
+		"added listener": {listeners: []metadata.Listener{other, old}},
+		"other listener": {listeners: []metadata.Listener{other}, wantMoved: true},
+	} {
+		m, _ := newMember(nil)
+		m.nodeCtx.SetRegistration(metadata.Node{ID: 1, Control: "old-1", Listeners: c.listeners})
+		m.nodeCtx.SetRestores(restoremark.Record{Count: 1})
+
+		err := m.recordMove(&metadata.Node{ID: 1, Control: "old-1", Listeners: []metadata.Listener{old}})
+
+		if moved := m.nodeCtx.Restores().MovedAt > 0; err != nil || moved != c.wantMoved {
+			t.Errorf("%s: got moved=%t and error %v, want %t", name, moved, err, c.wantMoved)
+		}
+	}
+}
+
 func TestMoveOutlastsRegistration(t *testing.T) {
 	m, _ := newMarkedMember(t, "new-1", restoremark.Record{Count: 1})
 
