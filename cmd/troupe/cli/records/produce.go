@@ -48,8 +48,9 @@ if a record fails or no acknowledgement arrives within --timeout. A missing topi
 %H header count, %h{%k=%v } headers, %p partition, %d timestamp in ms, \t and \n. A tombstone requires "value": null
 or --tombstone. To copy a topic with its schemas, use troupe topic export.
 
-Keys are hashed with Java's murmur2, unlike in librdkafka. --key with --tombstone and no VALUE or --partition therefore
-reads the topic, and also writes to each partition that holds the key. If that search is incomplete, the exit code is 1.
+Keys are hashed with Java's murmur2, unlike in librdkafka. --key with --tombstone and no VALUE reads no input.
+Without --partition, it searches the topic, and also writes to each partition that holds the key. If that search is
+incomplete, the exit code is 1.
 
 Lines must be UTF-8, or UTF-16 with a byte order mark. The mark, the CR of CRLF and the blank rows of a table are
 removed. A template does not interpret CSV quotes, and rejects a cell that has them. To send exact bytes, use --raw,
