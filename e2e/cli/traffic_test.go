@@ -116,7 +116,7 @@ func testTrafficGuide(s shell) {
 			`READERS\n.*\n.* troupe/test `,
 		"topic list --sort last-read": `\nunused .* none +none\norders +3 +3 +0 +0 +9\d\dKiB +2\S+Z +2\S+Z\n`,
 		"topic delete orders --dry-run": `(?s)active writers: User:ANONYMOUS \(importer\), User:ANONYMOUS \(shop\)` +
-			`.*groups and their lag: billing \(\d+ offsets\)`,
+			`.*groups and their lag: billing \(\d+ offsets, and \d+ in partitions without a commit\)`,
 		"broker disks": `\n1 .*\n2 .*\n3 `,
 	}
 
@@ -181,6 +181,11 @@ func TestRestartRetainsLastUseAndReportsUnknownClients(t *testing.T) {
 		troupetest.Topic("orders", 3), troupetest.Topic("unused", 1))}
 	s.produceKiB("shop", 3)
 	s.awaitMatch("topic delete unused --dry-run", `last write: none; last read: none in the last [^\n]*\n$`)
+
+	// The node samples its logs, and would date the write after the jump of the clock. A query of the
+	// lag takes a sample now.
+	s.mustRun("", "group reset nightly --to start --topic orders --yes")
+	s.mustRun("", "group describe nightly")
 
 	s.mustRun("", "consume orders --group nightly --num 1")
 	s.mustRun("", "group reset nightly --to end --topic orders --yes")

@@ -73,7 +73,7 @@ func TestLogRecordsStartupAndAdministrativeChanges(t *testing.T) {
 	}
 	for _, pattern := range append(want, `node.starting.*"version".*secret.key=\[redacted`, "node.ready",
 		`node.started.*"cluster_id":"[^"].*"elapsed":"[\d.]+m?s"`,
-		`group.rebalanced.*billing.*"members":1`, `"principal".*node=1.*admin.maintenance`) {
+		`group.rebalanced.*billing.*"members":1`, `admin.maintenance.*node=1.*"principal"`) {
 		n.WaitForLog(t, pattern)
 	}
 	if n.LogMatches(regexp.MustCompile(`^\{.*(unclean|` + secret + ")")) { // skips the harness command line

@@ -73,14 +73,15 @@ func describeValues(d metadata.SettingDifference) string {
 	byFirstNode := func(a, b string) int { return cmp.Compare(d.Nodes[a][0], d.Nodes[b][0]) }
 
 	var groups []string
-	hidden := 0
+	hasHidden := false
 	for _, text := range slices.SortedFunc(maps.Keys(d.Nodes), byFirstNode) {
 		shown := cmp.Or(text, "empty")
 		if text != "" && d.Setting.Visibility() != configdef.Public {
 			shown = "a hidden value"
-			if hidden++; hidden > 1 {
+			if hasHidden {
 				shown = "another hidden value"
 			}
+			hasHidden = true
 		}
 		groups = append(groups, fmt.Sprintf("%s on nodes %v", shown, d.Nodes[text]))
 	}
