@@ -114,6 +114,11 @@ func (svc *services) CheckDecommission(id metadata.NodeID) error {
 	return svc.admin.CheckDecommission(id)
 }
 
+// CheckReplicaRemoval implements topicadmin.Cluster.
+func (svc *services) CheckReplicaRemoval(p *metadata.Partition) error {
+	return svc.admin.CheckReplicaRemoval(p)
+}
+
 // Health implements handler.Topology.
 func (svc *services) Health() *nodehealth.View { return svc.nodeCtx.Health() }
 

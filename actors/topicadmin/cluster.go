@@ -40,4 +40,7 @@ type Cluster interface {
 	Leadership(s storage.RaftGroupID) clusterinfo.LeaderAndISR
 	// AwaitLeaderships blocks until ok returns true or ctx is done.
 	AwaitLeaderships(ctx context.Context, ok func() bool) error
+	// CheckReplicaRemoval returns an error if a pending repair of p may need a replica whose node is
+	// down. It blocks only if such a node exists.
+	CheckReplicaRemoval(p *metadata.Partition) error
 }

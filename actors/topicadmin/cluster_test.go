@@ -24,6 +24,7 @@ type assignment = [][]metadata.NodeID
 type fakeCluster struct {
 	local     metadata.LocalConfig
 	creations SystemCreations
+	removal   error // the result of CheckReplicaRemoval
 
 	mu      sync.Mutex // guards the fields below
 	machine *metadata.Machine
@@ -56,6 +57,7 @@ func newFakeCluster(t *testing.T, n int) *fakeCluster {
 func (f *fakeCluster) Runtime() actors.Runtime                             { return actors.Goroutines{} }
 func (f *fakeCluster) SystemCreations() *SystemCreations                   { return &f.creations }
 func (f *fakeCluster) MaxReplicasPerNode() int                             { return 1000 }
+func (f *fakeCluster) CheckReplicaRemoval(*metadata.Partition) error       { return f.removal }
 func (f *fakeCluster) AwaitBootstrap(context.Context) error                { return nil }
 func (f *fakeCluster) AwaitLeaderships(context.Context, func() bool) error { return nil }
 

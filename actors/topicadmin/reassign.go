@@ -93,8 +93,8 @@ func tryReassignment(ctx context.Context, c Cluster, r Reassignment) error {
 	}))
 }
 
-// checkVoterCount returns an error if the cluster's settings do not allow changing p to the given
-// number of voters.
+// checkVoterCount returns an error if the cluster's settings or a pending repair do not allow
+// changing p to the given number of voters.
 func checkVoterCount(c Cluster, p *metadata.Partition, voters int) error {
 	original := len(p.OriginalVoters())
 	if err := replicationFactor.check(c, p.Topic, int64(original), int64(voters)); err != nil {
@@ -108,6 +108,11 @@ func checkVoterCount(c Cluster, p *metadata.Partition, voters int) error {
 		return protocol.Errorf(kerr.PolicyViolation, "cannot reduce topic %q to 2 replicas, because it would be "+
 			"unavailable while either is down: declare replication factor 3, or set %s=false to allow 2",
 			p.Topic, configdef.RaiseTwoReplicas)
+	}
+
+	// A move that adds a replica cannot finish without an intact copy, but a reduction can.
+	if voters < p.ReplicationFactor() {
+		return c.CheckReplicaRemoval(p)
 	}
 	return nil
 }

@@ -101,6 +101,8 @@ func (f *fakeCluster) IsTopicPending(string) bool { return false }
 
 func (f *fakeCluster) MaxReplicasPerNode() int { return 1000 }
 
+func (f *fakeCluster) CheckReplicaRemoval(*metadata.Partition) error { return nil }
+
 func (f *fakeCluster) ClusterTime() time.Time { return time.Now() }
 
 func (f *fakeCluster) Runtime() actors.Runtime { return actors.Goroutines{} }

@@ -20,12 +20,20 @@ type PendingRepair struct {
 // lastCopyReason names no resource, because the public disruption check returns it.
 const lastCopyReason = "this node may have the last intact copy of records that await their repair on another node"
 
-// LastCopyImpact describes the partitions for which node n may have the last intact copy of entries
-// that another replica needs for its repair.
+// LastCopyImpact describes the result of GroupsNeedingCopy.
+func LastCopyImpact(i *metadata.Image, reports map[metadata.NodeID]Report, n metadata.NodeID) (consequences []string) {
+	for _, g := range GroupsNeedingCopy(i, reports, n) {
+		consequences = append(consequences, PartitionName(i.RaftGroup(g))+": "+lastCopyReason)
+	}
+	return consequences
+}
+
+// GroupsNeedingCopy returns the sorted Raft groups for which node n may have the last intact copy of
+// entries that another replica needs for its repair.
 //
 // A damaged node without a report needs no rule. Each member that it has asked for a copy has
 // supplied one, reports its own damage, or is not caught up, and the quorum checks cover the rest.
-func LastCopyImpact(i *metadata.Image, reports map[metadata.NodeID]Report, n metadata.NodeID) (consequences []string) {
+func GroupsNeedingCopy(i *metadata.Image, reports map[metadata.NodeID]Report, n metadata.NodeID) []storage.RaftGroupID {
 	atRisk := make(map[storage.RaftGroupID]bool)
 	for _, report := range reports {
 		for _, repair := range report.PendingRepairs {
@@ -34,11 +42,7 @@ func LastCopyImpact(i *metadata.Image, reports map[metadata.NodeID]Report, n met
 			}
 		}
 	}
-
-	for _, g := range slices.Sorted(maps.Keys(atRisk)) {
-		consequences = append(consequences, PartitionName(i.RaftGroup(g))+": "+lastCopyReason)
-	}
-	return consequences
+	return slices.Sorted(maps.Keys(atRisk))
 }
 
 // mayNeed reports whether the repair may depend on the replica on node n.

@@ -8,11 +8,14 @@ import (
 	"sync"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
 	"github.com/troupe-mq/troupe/actors"
 	"github.com/troupe-mq/troupe/actors/component/rpc"
 	"github.com/troupe-mq/troupe/actors/monitoring/clusterhealth"
 	"github.com/troupe-mq/troupe/actors/node/internal/replicamgr"
 	"github.com/troupe-mq/troupe/actors/supervisor"
+	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
@@ -98,6 +101,25 @@ func (ctl *Controller) checkNoLastCopy(id metadata.NodeID) error {
 	}
 	return invalidRequestf("cannot decommission node %d (partitions at risk: %d): %s; run the node until the "+
 		"repair has finished or, if its disk is lost, first run troupe cluster replace %[1]d", id, len(risks), risks[0])
+}
+
+// CheckReplicaRemoval returns an error if a pending repair of p may need a replica whose node is
+// down. A running node supplies its copy, or rules it out, without delay.
+func (ctl *Controller) CheckReplicaRemoval(p *metadata.Partition) error {
+	image := ctl.nodeCtx.Image()
+	for _, r := range p.Members() {
+		if ctl.Membership.IsLiveMember(r.Node) || image.IsReplicaLost(r) {
+			continue
+		}
+
+		reports := ctl.reportsOfOthers(ctl.nodeCtx.Context, r.Node)
+		if slices.Contains(clusterhealth.GroupsNeedingCopy(image, reports, r.Node), p.RaftGroup) {
+			return protocol.Errorf(kerr.InvalidReplicaAssignment, "cannot remove replicas of %s: node %d may have the "+
+				"last intact copy of records that await their repair; run the node until the repair has finished "+
+				"or, if its disk is lost, first run troupe cluster replace %[2]d", clusterhealth.PartitionName(p), r.Node)
+		}
+	}
+	return nil
 }
 
 // LastCopyImpact applies clusterhealth.LastCopyImpact to the current reports of the other members.
