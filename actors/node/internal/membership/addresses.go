@@ -17,7 +17,7 @@ func (m *Manager) ConnectToConfiguredPeers() error {
 		stored = &metadata.Image{}
 	}
 
-	if err := m.recordMove(stored.Nodes[m.nodeCtx.ID]); err != nil {
+	if err := m.recordMove(stored.Nodes); err != nil {
 		return err
 	}
 	m.storedNodes.Store(new(m.nodeCtx.WithoutInheritedAddresses(stored).Nodes))

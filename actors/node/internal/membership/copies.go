@@ -55,28 +55,43 @@ func (m *Manager) updateRestores(change func(*restoremark.Record)) error {
 	return m.WriteRestores(m.Dir, r)
 }
 
-// recordMove records whether a marked node starts at another address than it had before its mark.
-// Its next registration erases that evidence. stored is the node's last registration, or nil.
-func (m *Manager) recordMove(stored *metadata.Node) error {
-	previous := m.nodeCtx.InitialMembers[m.nodeCtx.ID].Control
+// recordMove records whether a marked node starts with other addresses than it had before its mark.
+// Its next registration erases that evidence. stored holds the last registrations.
+func (m *Manager) recordMove(stored map[metadata.NodeID]*metadata.Node) error {
 	var registeredCount uint64
-	if stored != nil {
-		previous, registeredCount = stored.Control, stored.Restores
+	if self := stored[m.nodeCtx.ID]; self != nil {
+		registeredCount = self.Restores
+	}
+
+	r := m.nodeCtx.Restores()
+	if hasNewMark := r.Count > max(registeredCount, r.MovedAt); !hasNewMark || !m.hasOtherAddresses(stored) {
+		return nil
+	}
+
+	m.nodeCtx.Log.Info("restored data directory starts with other addresses; ignoring the addresses of the "+
+		"original cluster", "address", m.nodeCtx.Registration().Control)
+	return m.updateRestores(func(r *restoremark.Record) { r.MovedAt, r.Learned = r.Count, nil })
+}
+
+// hasOtherAddresses reports whether the configuration places this node or a peer elsewhere than the
+// stored registrations do.
+func (m *Manager) hasOtherAddresses(stored map[metadata.NodeID]*metadata.Node) bool {
+	// This node may have registered its new address before the mark, while a peer has not.
+	for _, id := range m.nodeCtx.ConfiguredPeers() {
+		if peer := stored[id]; peer != nil && peer.Control != m.nodeCtx.InitialMembers[id].Control {
+			return true
+		}
+	}
+
+	current, self := m.nodeCtx.Registration(), stored[m.nodeCtx.ID]
+	if self == nil {
+		configured := m.nodeCtx.InitialMembers[m.nodeCtx.ID].Control
+		return configured != "" && configured != current.Control
 	}
 
 	// A copy on the original's host that retains peers binds the control address of a stopped member.
 	// Only its listeners then show that it has moved.
-	r, current := m.nodeCtx.Restores(), m.nodeCtx.Registration()
-	hasNewMark := r.Count > max(registeredCount, r.MovedAt)
-	hasOtherAddress := previous != "" && previous != current.Control
-	hasOtherListeners := stored != nil && areDisjoint(stored.Listeners, current.Listeners)
-	if !hasNewMark || (!hasOtherAddress && !hasOtherListeners) {
-		return nil
-	}
-
-	m.nodeCtx.Log.Info("restored data directory starts at another address; ignoring the addresses of the "+
-		"original cluster", "registered", previous, "address", current.Control)
-	return m.updateRestores(func(r *restoremark.Record) { r.MovedAt, r.Learned = r.Count, nil })
+	return self.Control != current.Control || areDisjoint(self.Listeners, current.Listeners)
 }
 
 // areDisjoint reports whether both lists have listeners, and no address in common.

@@ -27,7 +27,7 @@ func newMarkedMember(t *testing.T, address string, r restoremark.Record) (*Manag
 	m.nodeCtx.SetRestores(r)
 
 	self := &metadata.Node{ID: 1, Incarnation: 5, Control: "old-1"}
-	if err := m.recordMove(self); err != nil {
+	if err := m.recordMove(registrations(self)); err != nil {
 		t.Fatal(err)
 	}
 	publish(m, self, registrationOf3("old-3", 0))
@@ -38,6 +38,14 @@ func registrationOf3(address string, restores uint64) *metadata.Node {
 	return &metadata.Node{
 		ID: 3, Incarnation: 7, Control: address, Listeners: []metadata.Listener{{Host: address}}, Restores: restores,
 	}
+}
+
+func registrations(nodes ...*metadata.Node) map[metadata.NodeID]*metadata.Node {
+	byID := make(map[metadata.NodeID]*metadata.Node)
+	for _, n := range nodes {
+		byID[n.ID] = n
+	}
+	return byID
 }
 
 func publish(m *Manager, nodes ...*metadata.Node) {
@@ -100,7 +108,7 @@ func TestCopyAtRegisteredAddressMovesWithAllListeners(t *testing.T) {
 		m.nodeCtx.SetRegistration(metadata.Node{ID: 1, Control: "old-1", Listeners: c.listeners})
 		m.nodeCtx.SetRestores(restoremark.Record{Count: 1})
 
-		err := m.recordMove(&metadata.Node{ID: 1, Control: "old-1", Listeners: []metadata.Listener{old}})
+		err := m.recordMove(registrations(&metadata.Node{ID: 1, Control: "old-1", Listeners: []metadata.Listener{old}}))
 
 		if moved := m.nodeCtx.Restores().MovedAt > 0; err != nil || moved != c.wantMoved {
 			t.Errorf("%s: got moved=%t and error %v, want %t", name, moved, err, c.wantMoved)
@@ -108,10 +116,26 @@ func TestCopyAtRegisteredAddressMovesWithAllListeners(t *testing.T) {
 	}
 }
 
+// Node 1 has registered its address before the mark.
+func TestCopyMovesWithConfiguredPeer(t *testing.T) {
+	for configured, wantMoved := range map[string]bool{"old-3": false, "new-3": true} {
+		m, _ := newMember(nil)
+		m.nodeCtx.InitialMembers = map[metadata.NodeID]transport.Address{3: {Control: configured}}
+		m.nodeCtx.SetRegistration(metadata.Node{ID: 1, Control: "new-1"})
+		m.nodeCtx.SetRestores(restoremark.Record{Count: 1})
+
+		err := m.recordMove(registrations(&metadata.Node{ID: 1, Control: "new-1"}, registrationOf3("old-3", 0)))
+
+		if moved := m.nodeCtx.Restores().MovedAt > 0; err != nil || moved != wantMoved {
+			t.Errorf("node 3 at %s: got moved=%t and error %v, want %t", configured, moved, err, wantMoved)
+		}
+	}
+}
+
 func TestMoveOutlastsRegistration(t *testing.T) {
 	m, _ := newMarkedMember(t, "new-1", restoremark.Record{Count: 1})
 
-	err := m.recordMove(&metadata.Node{ID: 1, Control: "new-1", Restores: 1})
+	err := m.recordMove(registrations(&metadata.Node{ID: 1, Control: "new-1", Restores: 1}))
 
 	if err != nil || !m.nodeCtx.IsInherited(registrationOf3("old-3", 0)) {
 		t.Errorf("got %v and the record %+v, want the move to remain", err, m.nodeCtx.Restores())
