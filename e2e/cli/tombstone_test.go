@@ -19,6 +19,10 @@ func TestTombstoneReachesEveryPartitionOfItsKey(t *testing.T) {
 		expect{line: "produce users -k 42 --tombstone", err: "3 records written"},
 		expect{line: "consume users -p 2 -o -1 --exit -f json", out: `"key":"42","value":null`},
 		expect{line: "consume users -p 3 -o -1 --exit -f %o=%v", out: "0=c"},
+
+		expect{line: "produce users -k 42 -p 3 d"},
+		expect{line: "produce users -k 42 --tombstone ''", err: "4 records written"},
+		expect{line: "produce users --key= --tombstone", err: "--key is empty", code: 2},
 	)
 }
 

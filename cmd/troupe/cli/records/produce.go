@@ -48,9 +48,9 @@ if a record fails or no acknowledgement arrives within --timeout. A missing topi
 %H header count, %h{%k=%v } headers, %p partition, %d timestamp in ms, \t and \n. A tombstone requires "value": null
 or --tombstone. To copy a topic with its schemas, use troupe topic export.
 
-Keys are hashed with Java's murmur2, unlike in librdkafka. --key with --tombstone and no VALUE reads no input.
-Without --partition, it searches the topic, and also writes to each partition that holds the key. If that search is
-incomplete, the exit code is 1.
+Keys are hashed with Java's murmur2, unlike in librdkafka. --key with --tombstone and no VALUE, or one empty VALUE,
+reads no input. Without --partition, it searches the topic, and also writes to each partition that holds the key. If
+that search is incomplete, the exit code is 1.
 
 Lines must be UTF-8, or UTF-16 with a byte order mark. The mark, the CR of CRLF and the blank rows of a table are
 removed. A template does not interpret CSV quotes, and rejects a cell that has them. To send exact bytes, use --raw,
@@ -68,6 +68,10 @@ An Avro union uses the first matching branch unless you write the value as {"typ
   troupe produce orders --schema shop.Order '{"total": 9}'
   troupe consume orders --exit --format json | troupe produce copy --format json   # needs equal partition counts`,
 		RunE: func(c *cobra.Command, args []string) error {
+			if p.key == "" && c.Flags().Changed("key") && p.isSingleTombstone(args[1:]) {
+				return cli.Usagef("--key is empty: specify the key that --tombstone deletes")
+			}
+
 			next, err := p.newSource(c.InOrStdin(), args[0], args[1:])
 			if err != nil {
 				return err
@@ -135,9 +139,15 @@ func (p *produceOptions) clientOptions() ([]kgo.Opt, error) {
 	return opts, nil
 }
 
+// isSingleTombstone reports whether the VALUE arguments request one tombstone for --key.
+func (p *produceOptions) isSingleTombstone(values []string) bool {
+	hasNoValue := len(values) == 0 || (len(values) == 1 && values[0] == "")
+	return p.tombstone && hasNoValue
+}
+
 // newSource returns the source of values or, if values is empty, of the records in the input.
 func (p *produceOptions) newSource(in io.Reader, topic string, values []string) (recordSource, error) {
-	if p.tombstone && len(values) == 0 && p.key != "" {
+	if p.key != "" && p.isSingleTombstone(values) {
 		values = []string{""}
 		p.deletesKey = p.partition < 0
 	}
