@@ -24,7 +24,7 @@ var rpkChecks = map[string]func(*cobra.Command) error{
 	"topic trim":  checkRpkTrim,
 }
 
-// addRpkCheck runs the check of c, if it has one, unless the command line has c's own name.
+// addRpkCheck runs the check of c, if it has one, if the command line has rpk's name for c.
 func addRpkCheck(c *cobra.Command, isAlias bool) {
 	check := rpkChecks[commands.Name(c)]
 	if check == nil {
@@ -32,7 +32,8 @@ func addRpkCheck(c *cobra.Command, isAlias bool) {
 	}
 
 	c.PreRunE = func(c *cobra.Command, _ []string) error {
-		if isAlias || c.CalledAs() != c.Name() {
+		hasSameName := commands.Name(c) == "topic trim"
+		if isAlias || hasSameName || c.CalledAs() != c.Name() {
 			return check(c)
 		}
 		return nil

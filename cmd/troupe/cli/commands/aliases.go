@@ -90,8 +90,12 @@ func (a *aliasFlag) translate(c *cobra.Command, args []string) ([]string, error)
 		target := c.Flag(a.Flag)
 		_, isList := target.Value.(pflag.SliceValue)
 		if current := target.Value.String(); target.Changed && !isList && current != value {
-			return nil, fmt.Errorf("--%s means --%s=%s, which conflicts with --%[2]s=%[4]s: specify only one",
-				cmp.Or(a.Name, a.Shorthand), a.Flag, value, current)
+			remedy := "specify only one"
+			if a.Flag == "section" {
+				remedy += ", or omit both for all sections"
+			}
+			return nil, fmt.Errorf("--%s means --%s=%s, which conflicts with --%[2]s=%[4]s: %[5]s",
+				cmp.Or(a.Name, a.Shorthand), a.Flag, value, current, remedy)
 		}
 		if err := c.Flags().Set(a.Flag, value); err != nil {
 			return nil, err

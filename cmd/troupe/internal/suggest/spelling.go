@@ -22,9 +22,14 @@ var FlagEquivalents = map[string]string{
 }
 
 const (
-	keyFormatHint = `use --format '%k:%v\n' for a key, a colon and the value`
-	passwordHint  = "pass the password on standard input, because other users can see command lines"
-	valueHint     = "pass the value as an argument after the topic, or on standard input"
+	keyFormatHint  = `use --format '%k:%v\n' for a key, a colon and the value`
+	passwordHint   = "pass the password on standard input, because other users can see command lines"
+	detailsHint    = "use `troupe topic describe TOPIC`"
+	groupRegexHint = "pass the names, which `troupe group list` prints"
+	healthHint     = "repeat `troupe cluster status` until it exits with 0"
+	offsetFileHint = "use --topic, which deletes the offsets of all partitions of a topic"
+	trimFileHint   = "run the command with --partition and --to for each line of the file"
+	valueHint      = "pass the value as an argument after the topic, or on standard input"
 )
 
 // CommandFlagHints maps a command and an unknown flag or shorthand to a hint.
@@ -35,6 +40,7 @@ var CommandFlagHints = map[string]map[string]string{
 		"L": "use `troupe topic list` and `troupe broker list`",
 		"P": "use `troupe produce TOPIC`",
 	},
+	"cluster status": {"e": healthHint, "exit-when-healthy": healthHint},
 	"consume": {
 		"G":          "use --group",
 		"J":          "use --format json",
@@ -44,9 +50,12 @@ var CommandFlagHints = map[string]map[string]string{
 		"r":          "use --regex, whose patterns must match the whole name",
 		"tail":       "use --offset -N --exit for the last N offsets of each partition",
 	},
+	"group describe":      {"r": groupRegexHint, "regex": groupRegexHint},
+	"group list":          {"s": "use --state"},
+	"group offset-delete": {"f": offsetFileHint, "from-file": offsetFileHint},
 	"group reset": {
 		"all-topics":       "omit it, because the default is every topic with committed offsets",
-		"allow-new-topics": "omit it, because --topic accepts any topic",
+		"allow-new-topics": "omit it and use `troupe group reset`, whose --topic accepts any topic",
 		"by-duration":      "use --to @AGE, such as @1h30m",
 		"newest":           "use --to end",
 		"oldest":           "use --to start",
@@ -60,7 +69,12 @@ var CommandFlagHints = map[string]map[string]string{
 		"partitions": "use `troupe topic add-partitions TOPIC --to N`",
 		"subtract":   "use --set NAME-=VALUE",
 	},
-	"topic trim":    {"offset": "use --to, where -N means N offsets before the end"},
+	"topic list": {"d": detailsHint, "detailed": detailsHint},
+	"topic trim": {
+		"f":         trimFileHint,
+		"from-file": trimFileHint,
+		"offset":    "use --to, where -N means N offsets before the end",
+	},
 	"txn producers": {"topics": "pass the topics as arguments"},
 	"user create":   {"p": passwordHint, "password": passwordHint},
 }

@@ -56,6 +56,7 @@ var Equivalents = map[string]string{
 	"reset offset":                           "group reset",
 	"security":                               "user",
 	"status":                                 "cluster status",
+	"user update":                            "user set-password",
 }
 
 // Inapplicable maps Kafka scripts that do not apply to Troupe to an explanation.
