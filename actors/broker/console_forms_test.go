@@ -149,6 +149,11 @@ func TestConsoleForms(t *testing.T) {
 	}
 	checkContains(t, getPage(t, b, "/console/group/reset?name=billing&to=elsewhere"),
 		"cannot preview the offset reset: target must be start, newest, time or offset")
+
+	if err := admin.CommitAllOffsets(t.Context(), "redrive.crew", at); err != nil {
+		t.Fatal(err)
+	}
+	checkContains(t, getPage(t, b, "/console/group/reset?name=redrive.crew"), "the next redrive repeats")
 }
 
 // A redrive produces to the source topic, using the copy in the dead-letter record or else the

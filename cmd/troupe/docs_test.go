@@ -116,7 +116,8 @@ const clientConventions = "- **Exit codes**: 0 for success, 1 for failure (inclu
 	"default format is a table. `-o json` (`--format json`) prints JSON with 64-bit " +
 	"integer offsets. `-o awk` prints tab-separated rows without a header.\n" +
 	"- **Destructive operations** require `--yes`. Without it, the command prints a plan, " +
-	"changes nothing and exits with code 1. `--dry-run` prints the plan and exits with code 0. " +
+	"changes nothing and exits with code 1. `--dry-run` prints the plan and exits with code 0, " +
+	"or with 1 if it finds that the operation would fail. " +
 	"A plan names its cluster on standard error. `troupe apply` uses `--allow` instead of `--yes`.\n" +
 	"- **Bootstrap servers**, in order of precedence: `--brokers`, `TROUPE_BROKERS` (which must not contradict " +
 	"`--profile` or `TROUPE_PROFILE`), the profile (`troupe profile --help`), `127.0.0.1:9092`. " +

@@ -100,7 +100,9 @@ func testGroups(s shell) {
 	s.checkCommands(
 		expect{line: "group describe billing --section members", out: "MEMBER INSTANCE CLIENT HOST ASSIGNED", err: ""},
 		expect{line: "group reset billing --to start --yes", err: "cashier at 127.0.0.1", code: 1},
-		expect{line: "group delete billing --dry-run", out: "would be rejected, has members: cashier"},
+		expect{line: "group delete billing --dry-run", out: "would be rejected, has members: cashier", code: 1},
+		expect{line: "group reset billing --to start --dry-run", out: "bills 0", err: "active members", code: 1},
+		expect{line: "group offset-delete billing -t bills --dry-run", err: "GROUP_SUBSCRIBED_TO_TOPIC", code: 1},
 		expect{line: "group delete billing --yes", err: "billing: ", code: 1},
 	)
 	member.Close()
@@ -166,7 +168,7 @@ func testShareGroups(s shell) {
 	s.checkCommands(
 		expect{line: "group describe crew --section summary", out: "crew Stable share"},
 		expect{line: "group describe crew --section lag --no-time-lag", out: "bills 0 - 4"},
-		expect{line: "group delete crew --dry-run", out: "would be rejected, has members: porter"},
+		expect{line: "group delete crew --dry-run", out: "would be rejected, has members: porter", code: 1},
 		expect{line: "group reset crew --to start --yes", err: "porter at", code: 1},
 	)
 	heartbeat(-1)
@@ -238,6 +240,10 @@ func TestGroupResetSelectsPartitions(t *testing.T) {
 		expect{line: "group reset picky --to end --topic parts:1,7 --yes", err: "cannot reset parts", code: 1},
 		expect{line: "group reset picky --to end --topic parts:x --yes", err: "use TOPIC:0,1", code: 2},
 		expect{line: "group reset picky --to end --topic parts --dry-run", out: "parts 0 0 0 parts 1 - 0 parts 2 0 0"},
-		expect{line: "group seek picky --to end --topics other,parts --dry-run", out: "other 0 - 0 parts 0 0 0"},
+		expect{line: "group reset picky --to end --topics other,parts --dry-run", out: "other 0 - 0 parts 0 0 0"},
+		expect{line: "group seek picky --to end --topics parts --dry-run", out: "parts 0 0 0 parts 1 - 0"},
+		expect{line: "group seek picky --to end --topics other --yes", err: "use `troupe group reset`", code: 1},
+		expect{line: "group seek picky --to-file - --yes", in: "parts 0 -1\n", err: "negative offset", code: 2},
+		expect{line: "group offset-delete picky -t parts:0,2 --yes", err: "use --topic parts ", code: 2},
 	)
 }

@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kadm"
+
 	"github.com/troupe-mq/troupe/e2e/internal/inprocess"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 )
@@ -25,6 +27,51 @@ func TestResetRejectsOffsetBeyondLogEnd(t *testing.T) {
 		expect{line: reset + "--shift 9 --dry-run", out: "orders 0 1 3"},
 		expect{line: script + "--topic orders --to-offset 9 --dry-run", out: "billing orders 0 3"},
 	)
+}
+
+func TestResetRejectsCopyOfOffsetBeyondLogEnd(t *testing.T) {
+	s := shell{t: t, cluster: inprocess.Start(t, troupetest.Nodes(1), troupetest.Topic("orders", 2))}
+	s.mustRun("", "produce orders -p 1 a b c")
+	s.mustRun("", "group reset old --to 1 --topic orders:1 --yes")
+	s.mustRun("", "topic trim orders --to end --yes")
+
+	beyond := kadm.Offsets{}
+	beyond.AddOffset("orders", 0, 5000, -1)
+	if err := kadm.NewClient(s.client()).CommitAllOffsets(t.Context(), "old", beyond); err != nil {
+		t.Fatal(err)
+	}
+
+	s.checkCommands(
+		expect{line: "group reset new --to-group old --yes", err: "cannot reset orders-0 to 5000", code: 1},
+		// An offset before the log start is copied as it is.
+		expect{line: "group reset new --to-group old --topic orders:1 --yes", out: "orders 1 - 1"},
+	)
+}
+
+func TestDryRunsFailWithoutPermission(t *testing.T) {
+	for resource, want := range map[string]string{
+		"--group billing": "GROUP_AUTHORIZATION_FAILED", "--topic orders": "TOPIC_AUTHORIZATION_FAILED",
+	} {
+		s := startWithAuthorizer(t)
+		s.mustRun("", "group reset billing --to start --topic orders --yes")
+		s.deny("read,delete", resource)
+
+		// Delete on the cluster permits the deletion of any topic.
+		s.checkCommands(expect{line: "topic delete orders --dry-run", out: "would be deleted"})
+		s.mustRun("", "acl create --allow ANONYMOUS --operation describe --cluster")
+
+		for _, line := range []string{
+			"group reset billing --to end",
+			"group skip billing -t orders --partition 0 --offset 0",
+			"group offset-delete billing -t orders",
+			strings.Replace(resource[2:], " ", " delete ", 1),
+		} {
+			s.checkCommands(
+				expect{line: line + " --dry-run", err: want, code: 1},
+				expect{line: line + " --yes", err: want, code: 1},
+			)
+		}
+	}
 }
 
 func TestTrimPlanFailsWithTheCause(t *testing.T) {

@@ -44,6 +44,8 @@ type Group struct {
 	CommittedErr error
 
 	Skips []offsets.PartitionOffset // sorted by partition; see LoadCommittedAndSkips
+
+	operations []kadm.ACLOperation // that the user may perform; empty if unknown
 }
 
 // Member is a member of a group of any type.
@@ -53,6 +55,8 @@ type Member struct {
 	Client   string
 	Host     string // as reported, usually with a leading slash
 	Assigned kadm.TopicsSet
+
+	subscribed []string // omits the matches of a pattern; set in classic and consumer groups
 
 	// The remaining fields are set only in consumer groups.
 	Epoch   *int32
@@ -192,6 +196,7 @@ func (cl Client) describeClassic(ctx context.Context, all []*Group) error {
 		}
 
 		g.setDescription(ClassicGroup, d.State, d.Protocol, d.Coordinator)
+		g.operations = d.AuthorizedOperations
 		for _, m := range d.Members {
 			assigned := kadm.TopicsSet{}
 			if assignment, ok := m.Assigned.AsConsumer(); ok {
@@ -199,7 +204,10 @@ func (cl Client) describeClassic(ctx context.Context, all []*Group) error {
 					assigned.Add(t.Topic, t.Partitions...)
 				}
 			}
-			g.addMember(m.MemberID, m.InstanceID, m.ClientID, m.ClientHost, assigned)
+			added := g.addMember(m.MemberID, m.InstanceID, m.ClientID, m.ClientHost, assigned)
+			if join, ok := m.Join.AsConsumer(); ok {
+				added.subscribed = join.Topics
+			}
 		}
 	}
 	return err
@@ -214,9 +222,11 @@ func (cl Client) describeConsumer(ctx context.Context, all []*Group) error {
 		}
 
 		g.setDescription(ConsumerGroup, d.State, d.AssignorName, d.Coordinator)
+		g.operations = d.AuthorizedOperations
 		g.Epoch, g.AssignmentEpoch = &d.Epoch, &d.AssignmentEpoch
 		for _, m := range d.Members {
 			added := g.addMember(m.MemberID, m.InstanceID, m.ClientID, m.ClientHost, m.Assignment)
+			added.subscribed = m.SubscribedTopics
 			added.Epoch = &m.MemberEpoch
 			added.Target = m.TargetAssignment
 			if m.MemberType >= 0 {
@@ -232,6 +242,7 @@ func (cl Client) describeShare(ctx context.Context, all []*Group) error {
 	for _, g := range all {
 		if d, ok := described[g.Name]; ok && d.Err == nil {
 			g.setDescription(ShareGroup, d.GroupState, d.Assignor, d.Coordinator)
+			g.operations = d.AuthorizedOperations
 			for _, m := range d.Members {
 				g.addMember(m.MemberID, nil, m.ClientID, m.ClientHost, m.Assignment)
 			}
@@ -258,6 +269,7 @@ func (cl Client) describeStreams(ctx context.Context, all []*Group) error {
 	for node, groups := range byNode {
 		r := kmsg.NewPtrStreamsGroupDescribeRequest()
 		r.Groups = groupNames(groups)
+		r.IncludeAuthorizedOperations = true
 		resp, err := cl.Raw.Broker(int(node)).RetriableRequest(ctx, r)
 		if err != nil {
 			errs = append(errs, err)
@@ -293,6 +305,7 @@ func countSourcePartitions(d *kmsg.StreamsGroupDescribeResponseGroup) (n int64) 
 
 func (g *Group) setStreamsDescription(d *kmsg.StreamsGroupDescribeResponseGroup, coordinator kadm.BrokerDetail) {
 	g.setDescription(StreamsGroup, d.State, *cmp.Or(d.AssignorName, new("")), coordinator)
+	g.operations = kadm.DecodeACLOperations(d.AuthorizedOperations)
 	g.Topology = d.Topology
 	for i := range d.Members {
 		m := &d.Members[i]

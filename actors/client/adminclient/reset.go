@@ -24,7 +24,7 @@ type ResetRequest struct {
 	Shift *int64
 	// Offsets, if non-nil, lists the partitions and their offsets, and replaces the fields above.
 	Offsets kadm.Offsets
-	// Unclamped applies Offsets even if they are outside the log bounds.
+	// Unclamped plans Offsets as they are, even outside the log bounds. See CheckLogEnds.
 	Unclamped bool
 	// Lookups, if non-nil, replaces the requests of PlanReset. See LookUpResets.
 	Lookups *ResetLookups
@@ -149,19 +149,19 @@ func (cl Client) explicitTargets(ctx context.Context, r ResetRequest) (all []Tar
 	var b Bounds
 	if r.Lookups != nil {
 		b = r.Lookups.bounds
-	} else if !r.Unclamped {
+	} else {
 		b, err = cl.ListBounds(ctx, false, slices.Sorted(maps.Keys(r.Offsets))...)
 	}
 
 	for _, o := range r.Offsets.Sorted() {
 		t := b.target(o.Topic, o.Partition)
-		if r.Unclamped {
-			t.Start, t.End = o.At, o.At
-			t.Err = nil
-		} else if t.Err != nil {
+		if t.Err != nil {
 			t.Err = fmt.Errorf("partition %s-%d not found", o.Topic, o.Partition)
 		}
 		t.MoveTo(o.At)
+		if r.Unclamped {
+			t.Offset = o.At
+		}
 		t.isAbsolute = true
 		all = append(all, t)
 	}

@@ -177,3 +177,7 @@ func (p Progress) changesSince(stored Progress, topic string) (changes kadm.Offs
 	}
 	return changes
 }
+
+// ResetWarning states the effect of another tool's commit to the group of a redrive, which replaces
+// the metadata of an OffsetSet.
+const ResetWarning = "after a reset or skip, the next redrive repeats the redriven records from the new offset on"

@@ -12,7 +12,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/troupe-mq/troupe/actors/client/adminclient"
+	"github.com/troupe-mq/troupe/actors/client/redrive"
 	"github.com/troupe-mq/troupe/actors/security/authz"
+	"github.com/troupe-mq/troupe/actors/sharepartition/deadletter"
 )
 
 // resetView is the template data for previewing a group's offset reset.
@@ -25,6 +27,8 @@ type resetView struct {
 	Topic        string // empty for all of the group's topics
 	Rows         adminclient.ResetPlan
 	StartChoices []choice
+
+	RedriveWarning string // empty unless the group holds the progress of redrives
 }
 
 func resetInput(r *http.Request) planInput { return readPlanInput(r, "to", "at", "topic") }
@@ -46,6 +50,9 @@ func (c *Console) resetPage(ctx context.Context, r *http.Request) (*pageData, er
 		StartChoices: []choice{
 			{"start", "earliest"}, {"newest", "latest"}, {"time", "timestamp"}, {"offset", "offset"},
 		},
+	}
+	if deadletter.IsRedriveGroupID(g.Name) {
+		view.RedriveWarning = redrive.ResetWarning
 	}
 	page := &pageData{Title: "Reset offsets of " + g.Name, Section: "groups", Body: view}
 

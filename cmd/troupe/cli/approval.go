@@ -21,7 +21,8 @@ func (a *Approval) AddFlags(c *cobra.Command) {
 	a.command = c
 	c.Flags().BoolVarP(&a.yes, "yes", "y", false,
 		"apply the changes; otherwise only print the plan and exit with code 1")
-	c.Flags().BoolVar(&a.dryRun, "dry-run", false, "print the plan without applying it and exit with code 0")
+	c.Flags().BoolVar(&a.dryRun, "dry-run", false,
+		"print the plan without applying it, and exit with code 0 unless it would fail")
 }
 
 // AddConditionalFlags is like AddFlags for a command that is destructive only under condition. The

@@ -16,7 +16,6 @@ import (
 	"github.com/troupe-mq/troupe/actors/client/adminclient"
 	"github.com/troupe-mq/troupe/actors/component/clusterinfo"
 	"github.com/troupe-mq/troupe/actors/monitoring/diagnosis"
-	"github.com/troupe-mq/troupe/actors/sharepartition/deadletter"
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
 	"github.com/troupe-mq/troupe/cmd/troupe/cli/records"
 )
@@ -266,16 +265,7 @@ func deleteCommand(t *cli.Tool) *cobra.Command {
 		Example:           "  troupe group delete billing --yes",
 		RunE: t.WithSession(func(ctx context.Context, s *cli.Session, args []string) error {
 			if a.PlanOnly() {
-				var all []cli.Result
-				for _, g := range s.Admin.DescribeNamedGroups(ctx, args...) {
-					action := cli.IfElse(len(g.Members) == 0, "would be deleted",
-						"would be rejected, has members: "+strings.Join(MemberLabels(g.Members...), ", "))
-					all = append(all, cli.NewResult(g.Name, action, g.Err, ""))
-					if deadletter.IsRedriveGroupID(g.Name) {
-						s.Notef("warning: %s: %s", cli.Sanitize(g.Name), diagnosis.RedriveWarning)
-					}
-				}
-				return errors.Join(s.PrintResults(all), a.FinishPlan())
+				return errors.Join(planDeletion(ctx, s, args), a.FinishPlan())
 			}
 
 			return s.PrintResults(Delete(ctx, s, args))
@@ -283,6 +273,23 @@ func deleteCommand(t *cli.Tool) *cobra.Command {
 	}
 	a.AddFlags(c)
 	return c
+}
+
+// planDeletion prints the plan of `group delete`, and fails where the deletion would.
+func planDeletion(ctx context.Context, s *cli.Session, names []string) error {
+	var all, active []cli.Result
+	for _, g := range s.Admin.DescribeNamedGroups(ctx, names...) {
+		action := "would be deleted"
+		err := cmp.Or(g.Err, g.CheckPermission(kadm.OpDelete))
+		if err == nil && len(g.Members) > 0 {
+			action = "would be rejected, has members: " + strings.Join(MemberLabels(g.Members...), ", ")
+			active = append(active, cli.NewResult(g.Name, "", kerr.NonEmptyGroup, ""))
+		}
+
+		all = append(all, cli.NewResult(g.Name, action, err, ""))
+		warnIfRedriveGroup(s, g.Name, diagnosis.RedriveWarning)
+	}
+	return errors.Join(s.PrintResults(all), cli.JoinFailures(active))
 }
 
 // Delete deletes groups and returns their results, sorted by name.

@@ -1,15 +1,18 @@
 package groups
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/troupe-mq/troupe/actors/client/adminclient"
+	"github.com/troupe-mq/troupe/actors/monitoring/diagnosis"
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
 )
 
@@ -29,11 +32,18 @@ func offsetDeleteCommand(t *cli.Tool) *cobra.Command {
 			if len(topics) == 0 {
 				return cli.Usagef("--topic is required")
 			}
+			for _, value := range topics {
+				if topic, _, hasPartitions := strings.Cut(value, ":"); hasPartitions {
+					return cli.Usagef("--topic selects partitions in rpk, but only whole topics in Troupe: use "+
+						"--topic %s to delete the offsets of all its partitions", cli.Sanitize(topic))
+				}
+			}
 
 			all, err := DeleteOffsets(ctx, s, args[0], topics, a.PlanOnly())
 			if err != nil {
 				return err
 			}
+			warnIfRedriveGroup(s, args[0], diagnosis.RedriveWarning)
 			return s.PrintOutcome(a, all...)
 		}),
 	}
@@ -66,8 +76,12 @@ func DeleteOffsets(
 	}
 
 	if planOnly || len(set) == 0 {
-		for _, partition := range partitionNames(set) {
-			all = append(all, cli.Result{Name: partition, Result: "would be deleted"})
+		denied := s.Admin.CheckTopicPermissions(ctx, kadm.OpRead, set.Topics()...)
+		for topic, partitions := range set {
+			rejection := cmp.Or(denied[topic], g.CheckOffsetDeletion(topic))
+			for partition := range partitions {
+				all = append(all, cli.NewResult(cli.PartitionName(topic, partition), "would be deleted", rejection, ""))
+			}
 		}
 		return all, nil
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/troupe-mq/troupe/actors/client/adminclient"
+	"github.com/troupe-mq/troupe/actors/client/redrive"
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
 	"github.com/troupe-mq/troupe/cmd/troupe/cli/records"
 )
@@ -38,6 +39,7 @@ type resetOptions struct {
 	topics  []string // values of --topic
 
 	shiftSet bool // distinguishes --shift 0 from an absent flag
+	isSeek   bool // the command was called by rpk's name
 
 	offsetsFile string    // path, or "-" for standard input
 	in          io.Reader // standard input
@@ -64,6 +66,7 @@ An absolute offset beyond a partition's end is an error.`,
 	c.RunE = func(c *cobra.Command, args []string) error {
 		r.in = c.InOrStdin()
 		r.shiftSet = c.Flags().Changed("shift")
+		r.isSeek = c.CalledAs() == "seek"
 		return t.WithSession(func(ctx context.Context, s *cli.Session, args []string) error {
 			return r.run(ctx, s, args[0])
 		})(c, args)
@@ -118,11 +121,11 @@ func (r *resetOptions) run(ctx context.Context, s *cli.Session, name string) err
 	if len(plan) == 0 {
 		return r.emptyPlanError(name)
 	}
-	if err := plan.CheckLogEnds(); err != nil {
-		return cli.Failf("%w; for a time, use --to @TIME, such as @1h or @2026-01-31T12:00:00Z; to skip all "+
-			"records, use --to end", err)
+	if err := r.checkTargets(g, plan); err != nil {
+		return err
 	}
 
+	warnIfRedriveGroup(s, name, redrive.ResetWarning)
 	rows, err := FinishReset(ctx, s, g, plan, !r.PlanOnly())
 	if !s.JSON { // Only JSON has a field for the error.
 		rows = slices.DeleteFunc(rows, ResetRow.Failed)
@@ -131,9 +134,42 @@ func (r *resetOptions) run(ctx context.Context, s *cli.Session, name string) err
 		return err
 	}
 	if r.PlanOnly() {
-		err = r.FinishPlan()
+		err = errors.Join(checkReset(ctx, s, g, plan), r.FinishPlan())
 	}
 	return errors.Join(s.PrintRows(rows), err)
+}
+
+// checkTargets rejects a plan that would move the group where the user is unlikely to want it.
+func (r *resetOptions) checkTargets(g *adminclient.Group, plan adminclient.ResetPlan) error {
+	switch err := plan.CheckLogEnds(); {
+	case err != nil && r.toGroup != "":
+		return cli.Failf("%w; reset %s first, or select other partitions with --topic TOPIC:0,1",
+			err, cli.Sanitize(r.toGroup))
+	case err != nil:
+		return cli.Failf("%w; for a time, use --to @TIME, such as @1h or @2026-01-31T12:00:00Z; to skip all "+
+			"records, use --to end", err)
+	}
+
+	for _, c := range plan {
+		if r.isSeek && r.to != "" && len(g.Committed[c.Topic]) == 0 {
+			return cli.Failf("%s has no committed offsets for %s, so rpk requires --allow-new-topics: use "+
+				"`troupe group reset`, which accepts any topic", cli.Sanitize(g.Name), cli.Sanitize(c.Topic))
+		}
+	}
+	return nil
+}
+
+// checkReset fails if members or missing permissions would prevent the commit of plan.
+func checkReset(ctx context.Context, s *cli.Session, g *adminclient.Group, plan adminclient.ResetPlan) error {
+	if len(g.Members) > 0 {
+		return cli.ItemError(g.Name, adminclient.ErrGroupActive)
+	}
+
+	var topics []string
+	for _, c := range plan {
+		topics = append(topics, c.Topic)
+	}
+	return checkCommitPermissions(ctx, s, g, slices.Compact(topics)...)
 }
 
 // emptyPlanError explains why the plan contains no offsets.
@@ -169,6 +205,13 @@ func (r *resetOptions) request(
 	case r.offsetsFile != "":
 		if req.Offsets, err = ReadOffsets(r.offsetsFile, r.in); err != nil {
 			return req, cli.Usagef("--offsets: %w", err)
+		}
+		for _, o := range req.Offsets.Sorted() {
+			if o.At < 0 { // It means "no offset" in rpk, so raising it to the log start would rewind.
+				return req, cli.Usagef("--offsets: %s has the negative offset %d: use --to start to rewind, or "+
+					"`troupe group offset-delete` to remove offsets",
+					cli.Sanitize(cli.PartitionName(o.Topic, o.Partition)), o.At)
+			}
 		}
 	default:
 		other, err := s.Admin.DescribeAnyGroup(ctx, r.toGroup)

@@ -310,16 +310,20 @@ func planDeletion(ctx context.Context, s *cli.Session, names []string, a *cli.Ap
 		maxLineBytes = math.MaxInt
 	}
 
-	var all []cli.Result
+	denied := s.Admin.CheckTopicDeletion(ctx, names...)
+
+	var all, rejections []cli.Result
 	for _, d := range details.Sorted() {
-		summary := fmt.Sprintf("would be deleted, partitions: %d, offsets: %s",
-			len(d.Partitions), cli.FormatCell(countOffsets(d, bounds)))
+		rejections = append(rejections, cli.NewResult(d.Topic, "", denied[d.Topic], ""))
+		action := cli.IfElse(denied[d.Topic] == nil, "would be deleted", "would be rejected")
+		summary := fmt.Sprintf("%s, partitions: %d, offsets: %s",
+			action, len(d.Partitions), cli.FormatCell(countOffsets(d, bounds)))
 		all = append(all, cli.NewResult(d.Topic, summary, d.Err, ""))
 		for _, line := range dependents[d.Topic].Lines(maxLineBytes) {
 			all = append(all, cli.NewResult(d.Topic, line, nil, ""))
 		}
 	}
-	return errors.Join(s.PrintResults(all), a.FinishPlan())
+	return errors.Join(s.PrintResults(all), cli.JoinFailures(rejections), a.FinishPlan())
 }
 
 // countOffsets returns the number of offsets in a topic, or nil if a partition is unavailable.
