@@ -3,9 +3,13 @@ package cli
 import (
 	"fmt"
 	"math/rand/v2"
+	"testing"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/troupe-mq/troupe/e2e/internal/inprocess"
+	"github.com/troupe-mq/troupe/e2e/troupetest"
 )
 
 // testRedrive checks that each dead-letter record is written to its source topic once. A record
@@ -44,7 +48,8 @@ func testRedrive(s shell) {
 			line: "consume tasks --exit -o 3 -f %v:%h{%k=%v}\\n",
 			out:  "copied:troupe.redriven.letter=dlq.tasks-0-0 b:troupe.redriven.letter=dlq.tasks-0-2",
 		},
-		expect{line: "group redrive workers --grep copied --yes", out: "tasks tasks 1 0"},
+		expect{line: "group redrive workers --grep copied --yes", err: "no pending record matches"},
+		expect{line: "group redrive workers --grep copied --repeat --yes", out: "tasks tasks 1 0"},
 		expect{line: "consume tasks --exit -o 5", out: "copied"},
 		expect{line: "group redrive workers --rate 0", err: "--rate", code: 2},
 		// A record that could not be written is retried by the next run.
@@ -58,6 +63,49 @@ func testRedrive(s shell) {
 	testRedriveRejectedRecords(s)
 	testRedriveLargeRecords(s)
 	testRedriveForgedRecords(s)
+}
+
+func TestRedriveFiltersSelectOnlyPendingRecords(t *testing.T) {
+	s := shell{t: t, cluster: inprocess.Start(t, troupetest.Nodes(1), troupetest.Topic("tasks", 1))}
+	s.mustRun("", "topic create dlq.tasks --partitions 1")
+	client := s.client()
+	for i, value := range []string{"v0", "v1", "v2", "v3", "v4", "v5"} {
+		writeDeadLetter(s, client, "w", "tasks", i, []byte(value))
+	}
+
+	const redrive = "group redrive w --dead-letter-topic dlq.tasks --topic tasks --yes "
+	const warning = "the next redrive repeats"
+	s.checkCommands(
+		expect{line: redrive + "--offset 3:4", out: "tasks tasks 1 0"},
+		expect{line: "group skip redrive.w -t dlq.tasks --partition 0 --offset 0 --dry-run", err: warning},
+		expect{line: "group reset redrive.w --to 1 --dry-run", err: warning},
+		expect{line: "group offset-delete redrive.w -t dlq.tasks --dry-run", err: warning},
+
+		expect{line: redrive + "--num 1", out: "tasks tasks 1 0"},
+		expect{line: redrive + "--num 1", out: "tasks tasks 1 0"},
+		expect{line: redrive + "--grep v[035]", out: "tasks tasks 1 0"},
+		expect{line: redrive + "--partition 0", out: "tasks tasks 2 0"},
+		expect{line: redrive + "--offset 3:4", err: "no pending record matches"},
+		expect{line: redrive + "--offset 3:4 --repeat", out: "tasks tasks 1 0"},
+		expect{line: "consume tasks --exit -f %o=%v;", out: "0=v3;1=v0;2=v1;3=v5;4=v2;5=v4;6=v3;"},
+	)
+}
+
+func TestRedriveDryRunFailsWithoutPermission(t *testing.T) {
+	s := startWithAuthorizer(t)
+	s.mustRun("", "topic create dlq.tasks --partitions 1")
+	s.mustRun("", "group reset redrive.w --to start --topic dlq.tasks --yes")
+	writeDeadLetter(s, s.client(), "w", "orders", 0, []byte("a"))
+
+	const line, plan = "group redrive w --dead-letter-topic dlq.tasks --topic orders --dry-run", "orders orders 1 0"
+	s.deny("read", "--group redrive.w")
+	s.checkCommands(
+		expect{line: line, out: plan, err: "redrive.w: GROUP_AUTHORIZATION_FAILED", code: 1},
+		expect{line: line + " --repeat", out: plan},
+	)
+
+	s.deny("write", "--topic orders")
+	s.checkCommands(expect{line: line + " --repeat", out: plan, err: "orders: TOPIC_AUTHORIZATION_FAILED", code: 1})
 }
 
 // initShareOffsets creates share group offsets in topics, as if the group had consumed them.

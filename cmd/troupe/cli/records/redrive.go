@@ -4,9 +4,12 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -24,6 +27,7 @@ type redriver struct {
 	deadLetterTopic, to string
 	allowedTopics       []string // source topics accepted even without group offsets
 	rate                int
+	repeat              bool
 
 	*cli.Session
 	group string
@@ -42,7 +46,8 @@ again, not only this group. Without --yes, only count the records.
 
 By default, the command resumes from offsets committed under the group redrive.GROUP, so it repeats only the last
 records of an interrupted run. A rejected record blocks the rest of its partition until you fix the cause.
-With --offset, --partition, --num or --grep, it republishes the selected records even if they were redriven before.
+--offset, --partition, --num and --grep select among the pending records. --repeat includes the records that were
+redriven before. With both --repeat and --to, the command only copies the records, and they remain pending.
 
 Each republished record has the header ` + deadletter.HeaderRedriven + `, which identifies its dead-letter record.
 
@@ -51,7 +56,7 @@ no offsets for its source topic. If the cluster enforces ACLs, a copy is also re
 was deleted. To skip both checks for a source topic, pass --topic.`,
 		Example: `  troupe group redrive orders                         # count the pending records
   troupe group redrive orders --yes --rate 50         # redrive new records at 50 per second
-  troupe group redrive orders --partition 0 --offset 17:18 --yes        # redrive a single record
+  troupe group redrive orders --partition 0 --offset 17:18 --repeat --yes    # redrive one record again
   troupe group redrive orders --offset @1h --grep 'errors.message=.*exceeded' --yes`,
 		RunE: func(c *cobra.Command, args []string) error { return r.run(t, c, args[0]) },
 	}
@@ -67,13 +72,9 @@ was deleted. To skip both checks for a source topic, pass --topic.`,
 	f.Int32SliceVarP(&r.partitions, "partition", "p", nil, "partitions of the dead-letter topic to read (default: all)")
 	f.StringVar(&r.grep, "grep", "", "redrive only records whose key, value or headers match this regular expression")
 	f.Int64VarP(&r.limit, "num", "n", 0, "maximum number of records to redrive")
+	f.BoolVar(&r.repeat, "repeat", false, "include records that were redriven before")
 	r.AddFlags(c)
 	return c
-}
-
-// hasFilter reports whether the flags select specific records instead of all new records.
-func (r *redriver) hasFilter() bool {
-	return r.offset != "" || r.partitions != nil || r.grep != "" || r.limit > 0
 }
 
 func (r *redriver) run(t *cli.Tool, c *cobra.Command, group string) error {
@@ -146,7 +147,7 @@ func (r *redriver) execute(ctx context.Context, reader *rangeReader) error {
 		DeadLetterTopic: r.deadLetterTopic,
 		Matches:         filter.matches,
 		MaxRecords:      r.limit,
-		Repeat:          r.hasFilter(),
+		Repeat:          r.repeat,
 		To:              r.to,
 		Rate:            r.rate,
 		DryRun:          r.PlanOnly(),
@@ -157,10 +158,6 @@ func (r *redriver) execute(ctx context.Context, reader *rangeReader) error {
 		order.Spans = append(order.Spans, redrive.Span{Partition: from.Partition, From: from.At, Upto: stop.At})
 	}
 
-	if order.Repeat {
-		r.Notef("the selection includes records that were redriven before")
-	}
-
 	out, err := redrive.Client{Kafka: r.Client, Timeout: r.Tool.Timeout}.Run(ctx, order, nil)
 	if out.ProgressErr != nil {
 		r.Printer.Notef("warning: a later redrive may repeat these records: %s", cli.Sanitize(out.ProgressErr.Error()))
@@ -168,10 +165,38 @@ func (r *redriver) execute(ctx context.Context, reader *rangeReader) error {
 	for _, s := range out.Failures {
 		err = errors.Join(err, blockedRecordError(s))
 	}
+	if err == nil && len(out.Topics) == 0 && !r.repeat {
+		r.Notef("no pending record matches; --repeat includes the records that were redriven before")
+	}
 	if err == nil && r.PlanOnly() {
-		err = r.FinishPlan()
+		err = errors.Join(r.checkPermissions(ctx, out), r.FinishPlan())
 	}
 	return errors.Join(r.PrintRows(out.Topics), err)
+}
+
+// checkPermissions fails if the user may not write the records of a plan, or commit its progress.
+func (r *redriver) checkPermissions(ctx context.Context, plan redrive.Result) error {
+	ctx, cancel := context.WithTimeout(ctx, r.Tool.Timeout)
+	defer cancel()
+
+	var all []cli.Result
+	if !r.repeat { // A repeat continues without progress.
+		g := r.Admin.DescribeNamedGroups(ctx, deadletter.RedriveGroupID(r.group))[0]
+		all = append(all, cli.NewResult(g.Name, "", g.CheckPermission(kadm.OpRead), ""))
+	}
+
+	var destinations []string
+	for _, count := range plan.Topics {
+		if count.Records > count.Unrecoverable && !slices.Contains(destinations, count.To) {
+			destinations = append(destinations, count.To)
+		}
+	}
+
+	denied := r.Admin.CheckTopicPermissions(ctx, kadm.OpWrite, destinations...)
+	for _, topic := range slices.Sorted(maps.Keys(denied)) {
+		all = append(all, cli.NewResult(topic, "", denied[topic], ""))
+	}
+	return cli.JoinFailures(all)
 }
 
 // blockedRecordError describes the dead-letter record that stopped the redrive of a partition.
