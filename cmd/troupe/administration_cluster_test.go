@@ -160,3 +160,17 @@ func readAuditEvents(t *testing.T, file string) (all []auditEvent) {
 	}
 	return all
 }
+
+func TestRejectedUnpinIsNotAuditedAsChange(t *testing.T) {
+	t.Setenv("TROUPE_PROFILES", filepath.Join(t.TempDir(), "profiles.yaml"))
+	file := filepath.Join(t.TempDir(), "audit.log")
+	c := startAuditedCluster(t, "p", 1, t.TempDir(), file)
+	checkLine(t, "cluster unpin --topic ordres --profile p", "does not exist")
+
+	c.killLast()
+	for _, e := range readAuditEvents(t, file) {
+		if e.Unmapped.Event == "admin.unpin" {
+			t.Errorf("got the event %+v, want none for a rejected request", e)
+		}
+	}
+}

@@ -33,9 +33,8 @@ func connectionsCommand(a *adminClient) *cobra.Command {
 			q := url.Values{"filter": {filter}, "count": {strconv.Itoa(count + 1)}}
 			var list adminapi.ConnectionList
 			err := a.requestJSON(c.Context(), http.MethodGet, "/admin/connections/all", q, &list)
-			if errors.As(err, new(notFoundError)) {
-				p.Notef("the list is incomplete: the node at %s has an older version, and lists only its own "+
-					"connections; repeat the command with the --address of each other node", a.redactedURL())
+			isOlderNode := errors.As(err, new(notFoundError))
+			if isOlderNode {
 				err = a.requestJSON(c.Context(), http.MethodGet, nodeConnectionsPath, q, &list.Connections)
 			}
 			if err != nil {
@@ -47,8 +46,16 @@ func connectionsCommand(a *adminClient) *cobra.Command {
 				all = all[:count]
 				p.Notef("showing the first %d connections; use --filter or increase --count (maximum 9999)", count)
 			}
-			if err := p.PrintRows(all); err != nil || len(list.MissingNodes) == 0 {
+			if err := p.PrintRows(all); err != nil {
 				return err
+			}
+
+			if isOlderNode {
+				return runtimeError{fmt.Errorf("the list may be incomplete: the node at %s has an older version, and "+
+					"lists only its own connections; try the --address of each other node", a.redactedURL())}
+			}
+			if len(list.MissingNodes) == 0 {
+				return nil
 			}
 			return runtimeError{fmt.Errorf("the list may be incomplete: it lacks the connections of the nodes %v, which "+
 				"did not respond or have an older version; try the --address of each", list.MissingNodes)}

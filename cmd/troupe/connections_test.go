@@ -53,7 +53,7 @@ func TestConnectionsCoverAllNodesOrFail(t *testing.T) {
 func TestConnectionsOfOlderNodeAreMarkedIncomplete(t *testing.T) {
 	address := serveRoutes(t, map[string]any{"/admin/connections": []map[string]string{{"client_id": "billing"}}})
 	output, code := runWithOutput("cluster", "connections", "--address", address)
-	if code != 0 || !strings.Contains(output, "billing") || !strings.Contains(output, "lists only its own") {
-		t.Errorf("got exit code %d and %q, want the node's connection and a warning", code, output)
+	if code != exitFailure || !strings.Contains(output, "billing") || !strings.Contains(output, "lists only its own") {
+		t.Errorf("got exit code %d and %q, want the node's connection and an error", code, output)
 	}
 }

@@ -11,6 +11,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
 	"github.com/troupe-mq/troupe/actors/monitoring/clusterhealth"
 	"github.com/troupe-mq/troupe/actors/node"
 	"github.com/troupe-mq/troupe/actors/node/recovery"
@@ -134,7 +136,11 @@ func registerTopicRoutes(m *httplimit.Mux, n ClusterAdmin, g *httpauth.Gate) {
 				return nil, badRequest("specify either a topic or all=true")
 			}
 
-			return struct{}{}, n.SubmitAdminCommand(ctx, metadata.Command{UnpinReplicas: c})
+			err := n.SubmitAdminCommand(ctx, metadata.Command{UnpinReplicas: c})
+			if errors.Is(err, kerr.UnknownTopicOrPartition) { // The rejection is final.
+				err = badRequest(fmt.Sprintf("topic %q does not exist", c.Topic))
+			}
+			return struct{}{}, err
 		})))
 
 	m.HandleFunc("POST /admin/promote",
