@@ -263,7 +263,8 @@ func TestConsolePreviewsDestructiveSettings(t *testing.T) {
 		t.Fatal(err)
 	}
 	preview = preview.submit("retention.ms=1d&confirm=on", http.StatusConflict)
-	checkContains(t, preview.text, "the latest of each key: currently up to 1 of 2 offsets", "record without a key")
+	checkContains(t, preview.text, "the latest of each key: currently up to 1 of 2 offsets")
+	checkOmits(t, preview.text, "record without a key")
 
 	applied := preview.submit("retention.ms=1d&cleanup.policy=compact,delete&confirm=on", http.StatusOK)
 	checkContains(t, applied.text, "1 day (86400000)")

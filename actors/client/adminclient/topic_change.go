@@ -187,7 +187,10 @@ func (c *TopicChange) DescribeCleanup(format func(int64) string) (lines []string
 	}
 	if policy.Compact {
 		lines = append(lines, "Compaction permanently deletes all records but the latest of each key"+
-			describe(c.cleanup.Total-c.cleanup.Deleted, true),
+			describe(c.cleanup.Total-c.cleanup.Deleted, true))
+	}
+	if policy.Compact && !c.Plan.WasCompacted {
+		lines = append(lines,
 			"It also deletes every record without a key, and the topic rejects producers that send no key.")
 	}
 	if policy.ClearsRemote {

@@ -21,6 +21,8 @@ type CleanupPlan struct {
 	State      string        `json:"State"`
 	Partitions int32         `json:"Partitions"`
 	Policy     CleanupPolicy `json:"Policy"` // after the change
+	// WasCompacted is set if the topic is compacted before the change.
+	WasCompacted bool `json:"WasCompacted,omitempty"`
 	// Defaults holds the values that replace the overrides that the change deletes.
 	Defaults map[string]string `json:"Defaults,omitempty"`
 }

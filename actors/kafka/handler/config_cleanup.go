@@ -58,6 +58,7 @@ func (c *Call) alterPreviewedTopic(ctx context.Context, name, state string, chan
 	after := image.WithConfigs(t, metadata.MergeConfigs(t.Configs, change.set, false))
 	policy := image.RetentionPolicy(after)
 	disablesTiering := after.Settings().Tier.DeletesRemoteLog() && !t.Settings().Tier.DeletesRemoteLog()
+	plan.WasCompacted = t.Settings().Policy.Compact
 	plan.Policy = clusterinfo.CleanupPolicy{
 		Delete:         policy.Delete,
 		Compact:        policy.Compact,
