@@ -94,4 +94,12 @@ func TestTokenExpireFailsIfTokensMayBeHidden(t *testing.T) {
 	checkLine(t, "token expire --owner guest --if-exists --yes"+as+"guest", "")
 	checkLine(t, "token expire --owner nobody --yes"+as+"root", "found no token")
 	checkLine(t, "token expire --owner nobody --if-exists --yes"+as+"root", "")
+
+	const byID = "token expire unknown --if-exists --yes"
+	checkLine(t, byID+as+"root", "")
+	checkLine(t, byID+as+"guest", "may be hidden")
+	checkLine(t, "acl create --allow guest --operation describe_tokens --user *"+as+"root", "")
+	checkLine(t, byID+as+"guest", "")
+	checkLine(t, "acl create --deny guest --operation describe_tokens --user bob"+as+"root", "")
+	checkLine(t, byID+as+"guest", "may be hidden")
 }

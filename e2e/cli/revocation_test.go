@@ -234,7 +234,7 @@ func TestUserCommandsFailIfPlainPasswordRemains(t *testing.T) {
 		expect{line: "user set-password jay", in: "other\n", out: "password set", err: "jaas.conf on node 1", code: 1},
 		expect{line: "user create pat", in: "secret\n"}, // The user moves to SCRAM.
 		expect{line: "user set-password pat", in: "other\n", out: "password set", err: file, code: 1},
-		expect{line: applyStdin + "--prune users --dry-run", in: "users: [{name: jay}]", err: file},
+		expect{line: applyStdin + "--prune users --dry-run", in: "users: [{name: jay}]", err: file, code: 1},
 	)
 	c.checkReads(true, passwordLogin("SCRAM-SHA-512", "pat", "other"))
 
@@ -242,6 +242,13 @@ func TestUserCommandsFailIfPlainPasswordRemains(t *testing.T) {
 		expect{line: "user delete pat --dry-run", out: "would be deleted", err: file, code: 1},
 		expect{line: "user delete pat --yes", out: "pat deleted", err: file, code: 1},
 		expect{line: "user create pat", in: "secret\n"},
+	)
+
+	const prune = applyStdin + "--prune users --allow access-loss --wait 1m"
+	c.checkCommands(
+		expect{line: prune, in: "{users: [{name: jay}], topics: [{name: added}]}", out: "applied", err: file, code: 1},
+		expect{line: "topic describe added"},
+		expect{line: "user create pat", in: "secret\n", out: "password set"},
 	)
 
 	// The command does not depend on the periodic reload.
@@ -291,4 +298,48 @@ func TestCertificateFileNamesMappedUser(t *testing.T) {
 			err: "looks like a certificate file", code: 2,
 		},
 	)
+}
+
+func TestCertificateFileNamesItsOnlyLeaf(t *testing.T) {
+	c := startLoginCluster(t)
+	concat := func(paths ...string) string {
+		var all []byte
+		for _, path := range paths {
+			text, err := os.ReadFile(path)
+			if err != nil {
+				t.Fatal(err)
+			}
+			all = append(all, text...)
+		}
+		return c.write("bundle.pem", string(all))
+	}
+	ca, bob, eve := filepath.Join(c.dir, "ca.pem"), c.issue("bob"), c.issue("eve ")
+
+	const deny = "acl create --operation read --topic payroll --deny "
+	c.checkCommands(expect{line: deny + ca, err: "only CA certificates", code: 2})
+	c.checkCommands(expect{line: deny + concat(bob, eve), err: "found 2 certificates", code: 2})
+	c.checkCommands(expect{line: deny + concat(ca, bob), out: "User:CN=bob"})
+	c.checkReads(false, c.certificateLogin(bob))
+
+	// A subject can end with a space.
+	spaced := concat(eve)
+	c.checkReads(true, c.certificateLogin(spaced))
+	c.checkCommands(
+		expect{line: deny + spaced},
+		expect{line: applyStdin, in: `acls: [{deny: ['CN=eve\ '], operations: [read], topics: [payroll]}]`},
+	)
+	c.checkReads(false, c.certificateLogin(spaced))
+}
+
+func TestCompactedTopicPlanOmitsKeylessRecords(t *testing.T) {
+	c := startLoginCluster(t)
+	c.checkCommands(
+		expect{line: "topic alter payroll --set cleanup.policy=compact --yes", err: "without a key"},
+		expect{line: "topic alter payroll --set " + configdef.DeletionProtection + "=true"},
+	)
+
+	result := c.run("", "topic", "alter", "payroll", "--set", configdef.DeletionProtection+"=false", "--yes")
+	if result.code != 0 || strings.Contains(result.err, "without a key") {
+		t.Errorf("got %+v, want success without a warning about keys", result)
+	}
 }

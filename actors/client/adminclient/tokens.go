@@ -62,6 +62,13 @@ func (cl Client) ListUserTokens(ctx context.Context, users ...kadm.Principal) (f
 	return found, kerr.ErrorForCode(response.ErrorCode)
 }
 
+// MayHideTokens reports whether the broker states that the client cannot describe every token.
+// Kafka never does.
+func (cl Client) MayHideTokens(ctx context.Context) (bool, error) {
+	all, err := cl.ListUserTokens(ctx) // Without users, the request covers all owners.
+	return all.MayBeIncomplete, err
+}
+
 // RevokeToken expires t immediately. Another user's token requires Alter on the cluster.
 func (cl Client) RevokeToken(ctx context.Context, t kadm.DelegationToken) error {
 	// kadm replaces every negative period with -1.

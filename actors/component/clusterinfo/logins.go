@@ -20,6 +20,8 @@ type LoginQuery struct {
 type LoginReport struct {
 	// PlainOrigins lists the users files and JAAS entries that define each user.
 	PlainOrigins map[string][]string `json:"plain_origins,omitempty"`
+	// HasPlainSources is set if the node has a users file or JAAS users, and the query names a user.
+	HasPlainSources bool `json:"has_plain_sources,omitempty"`
 	// CertificateUsers lists the distinct user names to which the listeners map the subject.
 	CertificateUsers []string `json:"certificate_users,omitempty"`
 }

@@ -9,7 +9,7 @@ import "github.com/twmb/franz-go/pkg/kmsg"
 //     with RESOURCE_NOT_FOUND if it removes a setting, list item or quota that does not exist.
 //   - DescribeACLs request: the response includes all committed changes, as a deletion would.
 //   - DescribeDelegationToken request and response: the response has it if the client may not
-//     describe all tokens of the requested owners.
+//     describe all tokens of the requested owners, or of all owners if the request names none.
 const RemovalTag = 29340
 
 // HasRemovalTag reports whether tags contains RemovalTag.

@@ -323,11 +323,35 @@ func describeDelegationToken(c *Call) {
 			r.TokenDetails = c.describeTokens(request)
 		}
 
-		if clusterinfo.HasRemovalTag(&request.UnknownTags) && slices.ContainsFunc(request.Owners, c.mayHideTokensOf) {
+		if clusterinfo.HasRemovalTag(&request.UnknownTags) && c.mayHideTokens(request) {
 			r.UnknownTags.Set(clusterinfo.RemovalTag, nil)
 		}
 		c.Respond(r)
 	})
+}
+
+// mayHideTokens reports whether the client's permissions can exclude a token from the response.
+func (c *Call) mayHideTokens(request *kmsg.DescribeDelegationTokenRequest) bool {
+	if request.Owners != nil {
+		return slices.ContainsFunc(request.Owners, c.mayHideTokensOf)
+	}
+
+	// The existence of a hidden token is revealed only to a client with a wildcard permission.
+	if !c.isAllowed(authz.DescribeTokens, authz.User, "*") && !c.isAllowed(authz.Describe, authz.DelegationToken, "*") {
+		return true
+	}
+	for _, t := range c.Cluster.Image().Tokens {
+		if !c.canDescribeToken(t) {
+			return true
+		}
+	}
+	return false
+}
+
+func (c *Call) canDescribeToken(t metadata.Token) bool {
+	return t.Involves(c.Principal().String()) ||
+		c.isAllowed(authz.Describe, authz.DelegationToken, t.ID) ||
+		c.isAllowed(authz.DescribeTokens, authz.User, t.Owner)
 }
 
 // mayHideTokensOf depends only on the client's permissions, so it does not reveal that a token exists.
@@ -351,14 +375,7 @@ func (c *Call) describeTokens(
 	for _, id := range slices.SortedFunc(maps.Keys(all), byIssueTime) {
 		t := all[id]
 		requested := request.Owners == nil || t.InvolvesAny(owners)
-		if !requested {
-			continue
-		}
-
-		visible := t.Involves(c.Principal().String()) ||
-			c.isAllowed(authz.Describe, authz.DelegationToken, id) ||
-			c.isAllowed(authz.DescribeTokens, authz.User, t.Owner)
-		if visible {
+		if requested && c.canDescribeToken(t) {
 			details = append(details, c.describeToken(t))
 		}
 	}

@@ -33,6 +33,7 @@ func (c *Call) describeLogins(query clusterinfo.LoginQuery) (report clusterinfo.
 	}
 
 	security.ReloadUsers()
+	report.HasPlainSources = security.HasPlainSources()
 	report.PlainOrigins = make(map[string][]string)
 	for _, user := range query.Users {
 		if origins := security.PlainOrigins(user); len(origins) > 0 {

@@ -103,6 +103,9 @@ func (s *plainSource) users() passwords {
 
 func (s *plainSource) defines(user string) bool { return len(s.users()[user]) > 0 }
 
+// HasPlainSources reports whether any listener has a users file or JAAS users.
+func (s *Security) HasPlainSources() bool { return len(s.plainSources) > 0 }
+
 // PlainOrigins returns the users files and JAAS entries of all listeners that define the user.
 func (s *Security) PlainOrigins(user string) (origins []string) {
 	for _, source := range s.plainSources {

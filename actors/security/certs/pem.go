@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+	"slices"
 
 	"github.com/youmark/pkcs8"
 
@@ -151,10 +152,32 @@ func decryptKey(der []byte, password string) (key crypto.PrivateKey, err error) 
 	return key, nil
 }
 
-// ParseLeaf returns the first certificate of a PEM or DER file. It ignores private keys.
+// ParseLeaf returns the only certificate of a PEM or DER file that is not a CA. It ignores private
+// keys.
 func ParseLeaf(data []byte) (*x509.Certificate, error) {
-	if leaf, err := x509.ParseCertificate(data); err == nil {
-		return leaf, nil
+	all, err := parseCertificateFile(data)
+	if err != nil {
+		return nil, err
+	}
+	if len(all) == 0 {
+		return nil, errors.New("found no certificate in PEM or DER format")
+	}
+
+	leaves := slices.DeleteFunc(all, func(c *x509.Certificate) bool { return c.IsCA })
+	switch len(leaves) {
+	case 0:
+		return nil, errors.New("found only CA certificates: pass the client's certificate")
+	case 1:
+		return leaves[0], nil
+	default:
+		return nil, fmt.Errorf("found %d certificates that are not CAs: pass one file for each", len(leaves))
+	}
+}
+
+// parseCertificateFile returns all certificates of a PEM or DER file.
+func parseCertificateFile(data []byte) (all []*x509.Certificate, err error) {
+	if all, err := x509.ParseCertificates(data); err == nil {
+		return all, nil
 	}
 
 	blocks, err := decodePEM(textfile.Normalize(data))
@@ -162,9 +185,14 @@ func ParseLeaf(data []byte) (*x509.Certificate, error) {
 		return nil, err
 	}
 	for _, block := range blocks {
-		if block.Type == "CERTIFICATE" {
-			return x509.ParseCertificate(block.Bytes)
+		if block.Type != "CERTIFICATE" {
+			continue
 		}
+		certificate, err := x509.ParseCertificate(block.Bytes)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, certificate)
 	}
-	return nil, errors.New("found no certificate in PEM or DER format")
+	return all, nil
 }

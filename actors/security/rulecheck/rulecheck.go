@@ -31,10 +31,23 @@ func cutType(principal string) (principalType, name string, ok bool) {
 	given, name, found := strings.Cut(principal, ":")
 	for _, known := range principalTypes {
 		if found && strings.EqualFold(strings.TrimSpace(given), known) {
-			return known, strings.TrimSpace(name), true
+			return known, trimName(name), true
 		}
 	}
 	return "", "", false
+}
+
+// escapedFinalSpace matches a name whose last space is part of a certificate's subject.
+var escapedFinalSpace = regexp.MustCompile(`^(\\.|[^\\])*\\ $`)
+
+// trimName removes the spaces around a user name, except an escaped space that ends a subject.
+func trimName(name string) string {
+	trimmed := strings.TrimSpace(name)
+	spaced := trimmed + " "
+	if IsDistinguishedName(trimmed) && strings.Contains(name, spaced) && escapedFinalSpace.MatchString(spaced) {
+		return spaced
+	}
+	return trimmed
 }
 
 // Principal expands a user name to User:name. It leaves a misspelled type such as user:bob
@@ -81,8 +94,8 @@ var (
 func checkDistinguishedName(subject, name string) error {
 	if IsDistinguishedName(name) && spacedSeparator.MatchString(name) {
 		return cannotMatch(subject, name, "a certificate name has RFC 2253 format, in which OpenSSL's default "+
-			"order is reversed: pass the certificate file to --allow or --deny of `troupe acl`, or copy the name from "+
-			"`openssl x509 -noout -subject -nameopt RFC2253 -in FILE`")
+			"order is reversed: pass the certificate file to --allow or --deny of `troupe acl create`, which "+
+			"prints the name")
 	}
 	return nil
 }
@@ -192,8 +205,8 @@ func checkQuotaName(entityType, name string) error {
 		return cannotMatch(subject, name, "a quota names a user without a type: write %q", user)
 	case hasType:
 		return cannotMatch(subject, name, "groups and roles have no quotas: name each user")
-	case name != strings.TrimSpace(name):
-		return cannotMatch(subject, name, "spaces matter: write %q", strings.TrimSpace(name))
+	case name != trimName(name):
+		return cannotMatch(subject, name, "spaces matter: write %q", trimName(name))
 	}
 	return checkDistinguishedName(subject, name)
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/troupe-mq/troupe/actors/client/adminclient"
 	"github.com/troupe-mq/troupe/actors/security/authz"
 )
 
@@ -51,6 +52,9 @@ func (c *Console) accessPage(ctx context.Context, r *http.Request) (*pageData, e
 
 	view := &accessView{Find: strings.TrimSpace(r.FormValue("find"))}
 	page := &pageData{Title: "Access", Body: view}
+	if nodes := uncheckedNodes(r); len(nodes) > 0 {
+		page.Warnings = append(page.Warnings, adminclient.DescribeUnchecked(nodes))
+	}
 
 	err = view.addUsers(ctx, client)
 	page.addWarning("cannot list users", err)

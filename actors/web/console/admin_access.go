@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"strconv"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -224,15 +225,41 @@ func changePassword(ctx context.Context, client *userClient, r *http.Request) (s
 		return "", err
 	}
 	next, err := setPassword(ctx, client, r, name, credentials)
-	return next, cmp.Or(err, checkRevoked(plain, name, "changed"))
+	if err != nil {
+		return "", err
+	}
+	return finishRevocation(next, plain, name, "changed")
 }
 
-// checkRevoked returns an error if the user retains a PLAIN password after a successful action.
-func checkRevoked(plain adminclient.PlainUsers, name, action string) error {
-	if err := plain.CheckRevoked(name); err != nil {
-		return conflict(fmt.Sprintf("the SCRAM password was %s, but %v", action, err))
+// uncheckedParameter passes PlainUsers.Unchecked to the access page.
+const uncheckedParameter = "unchecked"
+
+// finishRevocation returns an error if the user may retain a PLAIN password after an action.
+// Otherwise, it returns next, a URL of the access page, with the unchecked nodes.
+func finishRevocation(next string, plain adminclient.PlainUsers, name, action string) (string, error) {
+	if err := errors.Join(plain.CheckRevoked(name), plain.CheckComplete()); err != nil {
+		return "", conflict(fmt.Sprintf("the SCRAM password was %s, but %s",
+			action, strings.ReplaceAll(err.Error(), "\n", "; ")))
 	}
-	return nil
+
+	for _, id := range plain.Unchecked {
+		separator := "?"
+		if strings.Contains(next, "?") {
+			separator = "&"
+		}
+		next += fmt.Sprintf("%s%s=%d", separator, uncheckedParameter, id)
+	}
+	return next, nil
+}
+
+// uncheckedNodes returns the nodes that finishRevocation has added to the URL of r.
+func uncheckedNodes(r *http.Request) (nodes []int32) {
+	for _, text := range r.URL.Query()[uncheckedParameter] {
+		if id, err := strconv.ParseInt(text, 10, 32); err == nil {
+			nodes = append(nodes, int32(id))
+		}
+	}
+	return nodes
 }
 
 func deleteUserForm(_ context.Context, _ *userClient, r *http.Request) (*adminForm, error) {
@@ -270,5 +297,5 @@ func deleteUser(ctx context.Context, client *userClient, r *http.Request) (strin
 		}
 	}
 
-	return accessURL, checkRevoked(plain, name, "deleted")
+	return finishRevocation(accessURL, plain, name, "deleted")
 }

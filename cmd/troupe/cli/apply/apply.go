@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"maps"
 	"regexp"
 	"slices"
 	"time"
@@ -120,6 +121,7 @@ func (a *applier) run(ctx context.Context, c *cobra.Command, format string, f *f
 	deadline := time.Now().Add(a.wait)
 
 	var changes []change
+	unrevoked := make(map[string]error) // by message, which attempts can repeat
 	for retries := 0; ; retries++ {
 		p := &plan{file: f, prune: a.prune, replaceUncomparable: slices.Contains(a.allow, accessLoss)}
 		p.allowMorePartitions = a.atStartup
@@ -129,6 +131,9 @@ func (a *applier) run(ctx context.Context, c *cobra.Command, format string, f *f
 		// longer contains.
 		changes = slices.DeleteFunc(changes, func(earlier change) bool { return earlier.Status != "applied" })
 		changes = append(changes, p.changes()...)
+		for _, failure := range p.unrevoked {
+			unrevoked[failure.Error()] = failure
+		}
 
 		isRetriable := errors.As(err, new(cli.Failure)) && !errors.As(err, new(permanentError))
 		delay := backoff.Delay(retries, minRetryDelay, maxRetryDelay)
@@ -142,6 +147,15 @@ func (a *applier) run(ctx context.Context, c *cobra.Command, format string, f *f
 		}
 		if slices.ContainsFunc(changes, func(c change) bool { return c.Status == "planned" }) {
 			cli.NoteCluster(c)
+		}
+
+		// A retry cannot remove a PLAIN password, and a failure would keep a node from serving.
+		for _, message := range slices.Sorted(maps.Keys(unrevoked)) {
+			if a.atStartup {
+				p.warnf("%s", message)
+			} else {
+				err = errors.Join(err, unrevoked[message])
+			}
 		}
 		for _, w := range p.warnings {
 			out.Notef("warning: %s", cli.Sanitize(w))

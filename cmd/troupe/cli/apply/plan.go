@@ -91,6 +91,9 @@ type plan struct {
 	// samePasswords contains the users whose passwords need no further comparison.
 	samePasswords map[string]bool
 
+	// unrevoked reports the changed or pruned users that may retain a PLAIN password.
+	unrevoked []error
+
 	steps    []step
 	warnings []string
 }

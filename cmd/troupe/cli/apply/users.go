@@ -71,21 +71,18 @@ func (p *plan) diffUsers(ctx context.Context) error {
 		}
 		revoked = append(revoked, slices.Sorted(maps.Keys(current))...)
 	}
-	return p.warnOfPlainUsers(ctx, revoked)
+	return p.findPlainUsers(ctx, revoked)
 }
 
-// warnOfPlainUsers names the users that retain a PLAIN password. A failure would prevent the
-// remaining steps, which can also revoke access.
-func (p *plan) warnOfPlainUsers(ctx context.Context, users []string) error {
+// findPlainUsers sets p.unrevoked. Returning these errors would prevent the plan's steps, which can
+// also revoke access.
+func (p *plan) findPlainUsers(ctx context.Context, users []string) error {
 	if len(users) == 0 {
 		return nil
 	}
 
-	return p.withTimeout(ctx, func(ctx context.Context) error {
-		remaining, err := security.FindPlainUsers(ctx, p.session, users...)
-		for _, warning := range remaining {
-			p.warnf("%v", warning)
-		}
+	return p.withTimeout(ctx, func(ctx context.Context) (err error) {
+		p.unrevoked, err = security.FindPlainUsers(ctx, p.session, users...)
 		return err
 	})
 }

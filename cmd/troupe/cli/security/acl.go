@@ -145,8 +145,9 @@ func principalNames(names []string) (all []string) {
 func (a *ACLSpec) ACLs() ([]acls.ACL, error) {
 	for _, name := range slices.Concat(a.Allow, a.Deny) {
 		if fileName.MatchString(name) && isCertificateFile(name) {
-			return nil, cli.Usagef("%q looks like a certificate file, but a principal is required: copy it from "+
-				"`openssl x509 -noout -subject -nameopt RFC2253`, or write User:NAME for a user with this name", name)
+			return nil, cli.Usagef("%q looks like a certificate file, but a principal is required: pass the file "+
+				"to --allow or --deny of `troupe acl create` and copy the principal that it prints, or write "+
+				"User:NAME for a user with this name", name)
 		}
 	}
 
@@ -168,7 +169,7 @@ func (a *ACLSpec) ACLs() ([]acls.ACL, error) {
 
 // toFilters converts the flags to ACL filters in which unspecified fields match anything.
 func (a *ACLSpec) toFilters(ctx context.Context, session *cli.Session) ([]acls.ACL, error) {
-	if err := a.resolveCertificates(ctx, session); err != nil {
+	if _, err := a.resolveCertificates(ctx, session); err != nil {
 		return nil, err
 	}
 
@@ -217,14 +218,15 @@ func aclCreateCommand(t *cli.Tool) *cobra.Command {
 		Example: "  troupe acl create --allow alice --operation read,describe --topic orders --group billing",
 		RunE: t.WithSession(func(ctx context.Context, s *cli.Session, _ []string) error {
 			r.noteTypedSubjects(s)
-			if err := r.resolveCertificates(ctx, s); err != nil {
+			resolved, err := r.resolveCertificates(ctx, s)
+			if err != nil {
 				return err
 			}
 			all, err := r.ACLs()
 			if err != nil {
 				return err
 			}
-			if err := acls.CheckCanMatch(all); err != nil {
+			if err := checkTypedParts(all, resolved); err != nil {
 				return cli.UsageError(err)
 			}
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"os"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/troupe-mq/troupe/actors/client/adminclient"
@@ -12,6 +13,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/security/certs"
 	"github.com/troupe-mq/troupe/actors/security/rulecheck"
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
+	"github.com/troupe-mq/troupe/cmd/troupe/cli/acls"
 )
 
 // fileName matches a path or a name with the extension of a certificate. It includes keys and
@@ -29,19 +31,33 @@ func isCertificateFile(value string) bool {
 	return fileName.MatchString(value) || (err == nil && strings.ContainsAny(value, `/\`))
 }
 
-// resolveCertificates replaces the certificate files in Allow and Deny with their principals.
-func (a *ACLSpec) resolveCertificates(ctx context.Context, s *cli.Session) (err error) {
+// resolveCertificates replaces the certificate files in Allow and Deny with their principals, and
+// returns these principals.
+func (a *ACLSpec) resolveCertificates(ctx context.Context, s *cli.Session) (resolved []string, err error) {
 	for _, names := range [][]string{a.Allow, a.Deny} {
 		for i, name := range names {
 			if !isCertificateFile(name) {
 				continue
 			}
 			if names[i], err = certificatePrincipal(ctx, s, name); err != nil {
-				return err
+				return nil, err
 			}
+			resolved = append(resolved, names[i])
 		}
 	}
-	return nil
+	return resolved, nil
+}
+
+// checkTypedParts is like acls.CheckCanMatch, but accepts the resolved principals, which match
+// their certificates even if they look misspelled.
+func checkTypedParts(all []acls.ACL, resolved []string) error {
+	all = slices.Clone(all)
+	for i := range all {
+		if slices.Contains(resolved, all[i].Principal) {
+			all[i].Principal = "User:*"
+		}
+	}
+	return acls.CheckCanMatch(all)
 }
 
 // certificatePrincipal returns the principal of a client that logs in with the certificate at path.

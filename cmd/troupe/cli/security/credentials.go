@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"github.com/troupe-mq/troupe/actors/client/adminclient"
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
 )
 
@@ -66,12 +67,15 @@ func alterInRounds[T any](results []cli.Result, byUser [][]T, submit func([]T) (
 	}
 }
 
-// FindPlainUsers is like adminclient.Client.FindPlainUsers, but warns of the unchecked brokers. It
-// returns a Failure for each user that would retain a PLAIN password.
+// FindPlainUsers is like adminclient.Client.FindPlainUsers, but returns a Failure for each user
+// that would retain a PLAIN password. Unchecked nodes cause a Failure if the cluster is known to
+// have PLAIN users, and otherwise a note.
 func FindPlainUsers(ctx context.Context, s *cli.Session, users ...string) (remaining []error, err error) {
 	found, err := s.Admin.FindPlainUsers(ctx, users...)
-	for _, unchecked := range found.Unchecked {
-		s.Notef("%s", cli.Sanitize(unchecked.Error()))
+	if incomplete := found.CheckComplete(); incomplete != nil {
+		remaining = append(remaining, cli.Failf("%v", incomplete))
+	} else if len(found.Unchecked) > 0 {
+		s.Notef("%s", adminclient.DescribeUnchecked(found.Unchecked))
 	}
 
 	for _, user := range users {

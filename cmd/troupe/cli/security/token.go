@@ -151,8 +151,8 @@ func tokenListCommand(t *cli.Tool) *cobra.Command {
 	return c
 }
 
-// applyToTokens calls do for each token ID and collects the results. Unless ifExists is set, an
-// unknown token is a failure.
+// applyToTokens calls do for each token ID and collects the results. An unknown token is a
+// failure, unless ifExists is set and the broker hides no token from the caller.
 func applyToTokens(
 	ctx context.Context, s *cli.Session, ids []string, ifExists bool,
 	do func(context.Context, kadm.DelegationToken) (string, error),
@@ -167,9 +167,22 @@ func applyToTokens(
 		known[d.TokenID] = d
 	}
 
+	mayBeHidden := false
+	if ifExists && slices.ContainsFunc(ids, func(id string) bool { return known[id].TokenID == "" }) {
+		if mayBeHidden, err = s.Admin.MayHideTokens(ctx); err != nil {
+			return nil, err
+		}
+	}
+
 	progress := s.NewProgress("processed", len(ids), "tokens")
 	return cli.Map(ctx, cli.ConcurrentRequests, progress, ids, func(ctx context.Context, id string) cli.Result {
 		d, ok := known[id]
+		if !ok && mayBeHidden {
+			return cli.Result{
+				Name:  id,
+				Error: "token not found, but it may be hidden from you: you need describe_tokens on all users",
+			}
+		}
 		if !ok && ifExists {
 			return cli.Result{Name: id, Result: "not found or not accessible"}
 		}

@@ -165,7 +165,8 @@ func userDeleteCommand(t *cli.Tool) *cobra.Command {
 		Long: "Delete the users' SCRAM credentials and expire the delegation tokens that they own " +
 			"or created. The plan lists only the\n" +
 			"tokens that you may describe (describe_tokens). All nodes close the users' connections.\n" +
-			"The exit code is 1 if a PLAIN users file or a JAAS entry still defines a user.",
+			"The exit code is 1 if a PLAIN users file or a JAAS entry still defines a user, or if the " +
+			"cluster has such users and a\nnode cannot be checked.",
 		RunE: t.WithSession(func(ctx context.Context, s *cli.Session, args []string) error {
 			users, err := s.Admin.DescribeUserSCRAMs(ctx, args...)
 			if err != nil {

@@ -57,7 +57,7 @@ func TestUnmatchableSuperUserOnlyWarns(t *testing.T) {
 		"User:admin,ops":       "a comma",
 		"User:admin # on call": "the comment",
 		"User:*":               "no wildcards",
-		"User:CN=bob, O=Acme":  "-nameopt RFC2253",
+		"User:CN=bob, O=Acme":  "pass the certificate file",
 		"User:CN=bob,O=Acme":   "",
 		"User:CN=Bob Lee":      "",
 		" Group:ops ":          "",
