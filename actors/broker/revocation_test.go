@@ -15,8 +15,8 @@ import (
 	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
-// startBrokerWithUsersFile is like startSecuredBroker, but also defines alice in a PLAIN users file.
-// writeUsers replaces that file's content.
+// startBrokerWithUsersFile is like startSecuredBroker, but also defines alice in a PLAIN users
+// file. writeUsers replaces that file's content.
 func startBrokerWithUsersFile(t *testing.T) (b *broker.Broker, writeUsers func(string)) {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "plain-users")

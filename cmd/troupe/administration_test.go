@@ -435,7 +435,8 @@ func TestAdministrativeCommands(t *testing.T) {
 	}
 }
 
-// administration runs commands on the clusters with the profiles new, which is the default, and old.
+// administration runs commands on the clusters with the profiles new, which is the default, and
+// old.
 type administration struct {
 	t         *testing.T
 	new, old  *auditedCluster

@@ -17,8 +17,8 @@ import (
 // path.
 var errNoVersions = errors.New("is not a Troupe node, or its build is too old for a rolling upgrade to this binary")
 
-// unsupportedRelease is the abbreviated commit of the release that has /version and a supported peer
-// protocol, but precedes the previous release. Only its version name distinguishes it.
+// unsupportedRelease is the abbreviated commit of the release that has /version and a supported
+// peer protocol, but precedes the previous release. Only its version name distinguishes it.
 const unsupportedRelease = "291a3e5"
 
 const oldBuildRemedy = "Upgrade through each release that the changelog names, or stop all nodes together, " +

@@ -16,8 +16,8 @@ import (
 	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
-// All coordinators move after the first broker has received the list request, so no broker lists the
-// coordinator that moves to it. The user may not describe the state topics.
+// All coordinators move after the first broker has received the list request, so no broker lists
+// the coordinator that moves to it. The user may not describe the state topics.
 func TestListIsCompleteWhileCoordinatorsMove(t *testing.T) {
 	const nodes, entries = 3, 12
 	s := shell{t: t, cluster: inprocess.Start(t, troupetest.Nodes(nodes), troupetest.Topic("orders", 1),

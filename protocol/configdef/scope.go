@@ -21,8 +21,8 @@ const (
 	PerNode Scope = iota
 	// ClusterWide settings are registered and compared, but each node applies its own value.
 	ClusterWide
-	// ClusterAdvisory settings are like ClusterWide settings, but cannot delete, reject or expose data.
-	// A new node therefore receives replicas even if its value differs.
+	// ClusterAdvisory settings are like ClusterWide settings, but cannot delete, reject or expose
+	// data. A new node therefore receives replicas even if its value differs.
 	ClusterAdvisory
 	// ClusterLongest settings are limits on data. The largest value of all members applies.
 	ClusterLongest
@@ -66,8 +66,8 @@ var (
 	auditOperations = advisory(Setting{Name: "audit.allowed.operations", Type: kmsg.ConfigTypeList, visibility: Public})
 )
 
-// AuditValues returns the compared values of a node's audit settings. They omit the path of the log,
-// which may differ between nodes.
+// AuditValues returns the compared values of a node's audit settings. They omit the path of the
+// log, which may differ between nodes.
 func AuditValues(hasLog bool, operations []string) Values {
 	values := Values{auditOperations.Name: {setting: &auditOperations, text: strings.Join(operations, ",")}}
 	if hasLog {

@@ -120,8 +120,8 @@ func (f Field) Encode(ctx context.Context, r Registry) ([]byte, error) {
 	return f.EncodeWith(ctx, s, f.Subject())
 }
 
-// CheckSubject returns an error if the field's subject exists, and the field identifies a schema that
-// is not a version of it or does not match the data. r may be nil.
+// CheckSubject returns an error if the field's subject exists, and the field identifies a schema
+// that is not a version of it or does not match the data. r may be nil.
 func (f Field) CheckSubject(ctx context.Context, r Registry) error {
 	id, _ := CutIdentifier(f.Data)
 	if f.Header != nil {

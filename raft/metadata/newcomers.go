@@ -10,9 +10,9 @@ import (
 	"github.com/troupe-mq/troupe/protocol/configdef"
 )
 
-// For the cluster-wide settings, a member is a node that has bootstrapped the cluster or is assigned
-// a partition replica. Lost replicas count, so a replacement is a member from its first start. Any
-// other node is a newcomer, which may have been started with a stock configuration.
+// For the cluster-wide settings, a member is a node that has bootstrapped the cluster or is
+// assigned a partition replica. Lost replicas count, so a replacement is a member from its first
+// start. Any other node is a newcomer, which may have been started with a stock configuration.
 
 // findNewcomers returns the sorted newcomers. It returns nil if they need no special treatment,
 // because all nodes have the same settings, or no member remains.

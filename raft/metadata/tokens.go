@@ -45,8 +45,8 @@ const (
 // IsValidAt reports whether the token is unexpired at now, in Unix milliseconds.
 func (t *Token) IsValidAt(now int64) bool { return now <= t.Expires && now <= t.MaxExpiry }
 
-// HasDeletedUser reports whether a user in UserEpochs was deleted, even if its name is in use again.
-// userEpoch is like Image.UserEpoch.
+// HasDeletedUser reports whether a user in UserEpochs was deleted, even if its name is in use
+// again. userEpoch is like Image.UserEpoch.
 func (t *Token) HasDeletedUser(userEpoch func(user string) (uint64, bool)) bool {
 	for user, epoch := range t.UserEpochs {
 		if current, exists := userEpoch(user); !exists || current != epoch {

@@ -40,8 +40,9 @@ func CleanupCutoffs(all ...*TopicChange) Cutoffs {
 	return cutoffs
 }
 
-// DefaultCutoffs returns the cutoffs of changes of broker settings. Their records cannot be counted,
-// so they affect all groups of each topic that inherits a changed default, or cannot be described.
+// DefaultCutoffs returns the cutoffs of changes of broker settings. Their records cannot be
+// counted, so they affect all groups of each topic that inherits a changed default, or cannot be
+// described.
 func (cl Client) DefaultCutoffs(ctx context.Context, changes []kadm.AlterConfig) (Cutoffs, error) {
 	topics, err := cl.ListTopics(ctx)
 	if err != nil || len(topics) == 0 {

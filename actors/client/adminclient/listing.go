@@ -37,8 +37,8 @@ type BrokerList[T any] struct {
 	Tags    kmsg.Tags // of the response
 }
 
-// CoordinatorListFunc sends a request with clusterinfo.CoverageTag to at least the given brokers, or
-// to all if that slice is nil. After an error, it returns the responses that it has received.
+// CoordinatorListFunc sends a request with clusterinfo.CoverageTag to at least the given brokers,
+// or to all if that slice is nil. After an error, it returns the responses that it has received.
 type CoordinatorListFunc[T any] func(brokers []int32) ([]BrokerList[T], error)
 
 // ListFromCoordinators lists entries that are stored in stateTopic. If a coordinator is unreachable
@@ -112,8 +112,8 @@ func (l coordinatorListing[T]) attempt(
 	return all, before.checkUnchanged(ctx, l.seed, l.stateTopic)
 }
 
-// uncoveredPartitions counts the partitions of the state topic that no response covers. The count is
-// valid only if isTagged is set: there are responses, and each has clusterinfo.CoverageTag.
+// uncoveredPartitions counts the partitions of the state topic that no response covers. The count
+// is valid only if isTagged is set: there are responses, and each has clusterinfo.CoverageTag.
 func uncoveredPartitions[T any](all []BrokerList[T]) (count int, isTagged bool) {
 	partitions, listed := 0, make(map[int32]bool)
 	for _, response := range all {

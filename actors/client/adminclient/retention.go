@@ -17,8 +17,8 @@ func CanAnyDeleteRecords(changes []kadm.AlterConfig) bool {
 }
 
 // CanDeleteRecords reports whether a change of a topic or broker setting can cause the setting's
-// configdef.Loss, or remove the deletion protection. It assumes so if the change restores a default,
-// or if current is empty because the value is unknown.
+// configdef.Loss, or remove the deletion protection. It assumes so if the change restores a
+// default, or if current is empty because the value is unknown.
 func CanDeleteRecords(c kadm.AlterConfig, current string) bool {
 	s := cmp.Or(configdef.Topic(c.Name), configdef.Broker(c.Name))
 	switch {

@@ -6,8 +6,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// ProtectionTag is a private tagged field of a topic in CreateTopics and IncrementalAlterConfigs. It
-// identifies a client that shows the user each change of the deletion protection.
+// ProtectionTag is a private tagged field of a topic in CreateTopics and IncrementalAlterConfigs.
+// It identifies a client that shows the user each change of the deletion protection.
 //
 //   - Request: empty. If the request sets the protection, the broker adds the values that the topic
 //     must not inherit. Deleting the setting counts as an explicit removal.

@@ -66,8 +66,8 @@ var errExpiredBeforeSubmit = protocol.Errorf(kerr.RequestTimedOut, "timed out be
 const submitRetryInterval = 50 * time.Millisecond
 
 // Submit commits a command to the metadata Raft group, forwarding it to the leader if necessary. It
-// returns once the local image includes the result. The change is charged to metadata.CallerOf(ctx),
-// and logged for adminlog.RequesterOf(ctx).
+// returns once the local image includes the result. The change is charged to
+// metadata.CallerOf(ctx), and logged for adminlog.RequesterOf(ctx).
 //
 // A block of producer IDs is usable without the image, so that a pause of this node's disk delays
 // no new producer.

@@ -15,8 +15,8 @@ import (
 
 // This file implements clusterinfo.RemovalTag for settings.
 
-// checkRemovalsMatch rejects a change that removes a setting or a list item that its resource lacks.
-// It records the removed settings in precondition.
+// checkRemovalsMatch rejects a change that removes a setting or a list item that its resource
+// lacks. It records the removed settings in precondition.
 func (c *Call) checkRemovalsMatch(
 	ctx context.Context, want kmsg.IncrementalAlterConfigsRequestResource, current settingLookup,
 	precondition metadata.ConfigPrecondition,

@@ -212,8 +212,8 @@ func (c *Call) Transaction(id string, o authz.Operation) TxnHandle {
 	return TxnHandle{id: id, coordinators: c.transactions, tenant: c.Tenant}
 }
 
-// txnPass returns a pass over the local transaction coordinators. The caller must filter the results
-// by the client's permissions.
+// txnPass returns a pass over the local transaction coordinators. The caller must filter the
+// results by the client's permissions.
 func (c *Call) txnPass(tags *kmsg.Tags) *coordinatorPass[*txn.Coordinator] {
 	return newCoordinatorPass(c.Cluster, Coordinators[*txn.Coordinator](c.transactions), metadata.TransactionState, tags)
 }

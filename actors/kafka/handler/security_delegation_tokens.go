@@ -123,7 +123,8 @@ func createDelegationToken(c *Call) {
 var errTokenUserDeleted = protocol.Errorf(kerr.DelegationTokenRequestNotAllowed,
 	"The token's owner or requester was deleted")
 
-// commitToken binds a new token to the current credentials of its owner and requester, and commits it.
+// commitToken binds a new token to the current credentials of its owner and requester, and commits
+// it.
 func (c *Call) commitToken(ctx context.Context, t metadata.Token) error {
 	if err := syncMetadata(ctx, c.Cluster); err != nil {
 		return err
@@ -354,7 +355,8 @@ func (c *Call) canDescribeToken(t metadata.Token) bool {
 		c.isAllowed(authz.DescribeTokens, authz.User, t.Owner)
 }
 
-// mayHideTokensOf depends only on the client's permissions, so it does not reveal that a token exists.
+// mayHideTokensOf depends only on the client's permissions, so it does not reveal that a token
+// exists.
 func (c *Call) mayHideTokensOf(o kmsg.DescribeDelegationTokenRequestOwner) bool {
 	owner := authz.Principal{Type: o.PrincipalType, Name: o.PrincipalName}
 	return owner != c.Principal() && !c.isAllowed(authz.DescribeTokens, authz.User, owner.String())

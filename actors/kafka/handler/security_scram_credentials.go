@@ -134,8 +134,9 @@ func (c *Call) commitCredentials(ctx context.Context, command *metadata.AlterCre
 	return deleteTokens(tokensOfDeletedUsers(c.Cluster.Image(), command))
 }
 
-// tokensOfReusedNames returns the sorted IDs of the tokens of removed PLAIN users whose names command
-// gives to new SCRAM users. A PLAIN user that still exists is moving to SCRAM, and retains its tokens.
+// tokensOfReusedNames returns the sorted IDs of the tokens of removed PLAIN users whose names
+// command gives to new SCRAM users. A PLAIN user that still exists is moving to SCRAM, and retains
+// its tokens.
 func (c *Call) tokensOfReusedNames(command *metadata.AlterCredentials) (ids []string) {
 	image := c.Cluster.Image()
 	newUsers := make(map[string]bool)

@@ -28,8 +28,8 @@ func LastCopyImpact(i *metadata.Image, reports map[metadata.NodeID]Report, n met
 	return consequences
 }
 
-// GroupsNeedingCopy returns the sorted Raft groups for which node n may have the last intact copy of
-// entries that another replica needs for its repair.
+// GroupsNeedingCopy returns the sorted Raft groups for which node n may have the last intact copy
+// of entries that another replica needs for its repair.
 //
 // A damaged node without a report needs no rule. Each member that it has asked for a copy has
 // supplied one, reports its own damage, or is not caught up, and the quorum checks cover the rest.

@@ -6,7 +6,8 @@ import "errors"
 // exists. A password change does not affect it. It is safe for concurrent use.
 type accountCheck func() bool
 
-// permanentAccount is the accountCheck for the subjects of OAuth tokens, which a node cannot delete.
+// permanentAccount is the accountCheck for the subjects of OAuth tokens, which a node cannot
+// delete.
 func permanentAccount() bool { return true }
 
 var errRevoked = errors.New("the session's user was deleted, or its delegation token has expired or was removed")

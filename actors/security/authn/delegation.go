@@ -96,8 +96,8 @@ func (d *delegationTokens) lookupValid(id string) (metadata.Token, bool) {
 	return t, !slices.ContainsFunc(t.PlainUsers, isRemoved)
 }
 
-// BindPlainUser makes t depend on the user's current PLAIN passwords, if it has any. t must have its
-// ID.
+// BindPlainUser makes t depend on the user's current PLAIN passwords, if it has any. t must have
+// its ID.
 func (s *Security) BindPlainUser(t *metadata.Token, user string) {
 	if digests := s.plainDigests(t.ID, user); len(digests) > 0 && !slices.Contains(t.PlainUsers, user) {
 		t.PlainUsers = append(t.PlainUsers, user)

@@ -20,8 +20,8 @@ const maxReportedLines = 10
 // ReadUsers parses user:password lines, ignoring blank lines and lines that start with #. It also
 // ignores the spaces around a name or a password, which would otherwise lock the user out.
 //
-// If lines are invalid, it returns the users of the other lines and an error. The error has only the
-// line numbers, because a line may contain a password.
+// If lines are invalid, it returns the users of the other lines and an error. The error has only
+// the line numbers, because a line may contain a password.
 func ReadUsers(text []byte) (all []User, err error) {
 	var invalid []string
 	lineNumber := 0
@@ -112,7 +112,8 @@ func (s *Security) ReloadUsers() {
 	}
 }
 
-// CheckUsersFiles returns an error for each users file that is not fully in effect. It never blocks.
+// CheckUsersFiles returns an error for each users file that is not fully in effect. It never
+// blocks.
 func (s *Security) CheckUsersFiles() (errs []error) {
 	for _, source := range s.plainSources {
 		if source.file == nil {

@@ -129,7 +129,8 @@ func (m *Manager) DiskLossBlocker(id metadata.NodeID) string {
 		"permanently lost, run troupe cluster replace %d", id, strings.Join(shown, ", "), more, id)
 }
 
-// lastCopyBlocker returns the reason why a pending repair may need a node's disk, or "" if none does.
+// lastCopyBlocker returns the reason why a pending repair may need a node's disk, or "" if none
+// does.
 func (m *Manager) lastCopyBlocker(id metadata.NodeID) string {
 	if m.LastCopyImpact == nil {
 		return ""

@@ -10,8 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/sr"
 )
 
-// The registry API has no dry run, so plans read the state that would make a change fail. Registries
-// differ in the reads that they support and permit, so a failed read is not a rejection.
+// The registry API has no dry run, so plans read the state that would make a change fail.
+// Registries differ in the reads that they support and permit, so a failed read is not a rejection.
 
 // checkWritable fails if the mode of a subject, or the global mode, rejects changes.
 func (s *session) checkWritable(ctx context.Context, subject string) error {

@@ -271,7 +271,8 @@ func addApprovalFlags(c *cobra.Command, a *cli.Approval, needed bool, condition 
 	c.Flags().Lookup("yes").Hidden = !needed
 }
 
-// planSet describes a change of the setting. isImport means that it requests IMPORT without --force.
+// planSet describes a change of the setting. isImport means that it requests IMPORT without
+// --force.
 func (st setting) planSet(ctx context.Context, s *session, subject, planText string, isImport bool) cli.Result {
 	current, err := st.effectiveValue(ctx, s, subject)
 	switch {

@@ -90,8 +90,8 @@ func certificatePrincipal(ctx context.Context, s *cli.Session, path string) (str
 	return "User:" + subject, err
 }
 
-// noteTypedSubjects warns of denied certificate names whose parts may be in the wrong order. Such an
-// ACL is valid, but denies no client.
+// noteTypedSubjects warns of denied certificate names whose parts may be in the wrong order. Such
+// an ACL is valid, but denies no client.
 func (a *ACLSpec) noteTypedSubjects(s *cli.Session) {
 	for _, name := range a.Deny {
 		if user := strings.TrimPrefix(name, "User:"); rulecheck.IsDistinguishedName(user) && strings.Contains(user, ",") {

@@ -25,8 +25,9 @@ type passwordChange struct {
 	exactIterations bool // allow fewer iterations than the existing credential
 }
 
-// run sets the password and warns about mechanisms for which the old password remains valid. It then
-// fails if the user retains a PLAIN password, unless it has created a user that is moving to SCRAM.
+// run sets the password and warns about mechanisms for which the old password remains valid. It
+// then fails if the user retains a PLAIN password, unless it has created a user that is moving to
+// SCRAM.
 func (p passwordChange) run(ctx context.Context, s *cli.Session, a cli.Approval) error {
 	users, err := s.Admin.DescribeUserSCRAMs(ctx, p.upsert.User)
 	err = cmp.Or(err, users[p.upsert.User].Err)
