@@ -24,7 +24,7 @@ var (
 	// uncheckedLookups are the handler functions that return topics without checking ACLs.
 	uncheckedLookups = []string{
 		"topicByName", "partitionByName", "allTopics", "topicNames", "topicByNameOrID", "uncheckedTopic",
-		"uncheckedTopicLookup", "topicNameLookup", "partitionByRaftGroup",
+		"uncheckedTopicLookup", "topicNameLookup",
 	}
 )
 

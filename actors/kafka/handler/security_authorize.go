@@ -17,7 +17,6 @@ import (
 	"github.com/troupe-mq/troupe/protocol/coordination/txn"
 	"github.com/troupe-mq/troupe/protocol/fairshare"
 	"github.com/troupe-mq/troupe/raft/metadata"
-	"github.com/troupe-mq/troupe/storage"
 )
 
 // Handlers must access topics and groups through this file, which checks ACLs and returns Kafka's
@@ -293,11 +292,6 @@ func partitionByName(image *metadata.Image, topic string, n int32) (*metadata.Pa
 		return nil, err
 	}
 	return partitionOf(t, n)
-}
-
-// partitionByRaftGroup looks up a partition without checking ACLs, or returns nil. See topicByName.
-func partitionByRaftGroup(image *metadata.Image, id storage.RaftGroupID) *metadata.Partition {
-	return image.RaftGroup(id)
 }
 
 // allTopics returns all topics sorted by name, without checking ACLs. See topicByName.

@@ -43,8 +43,8 @@ await_metadata
 @run deployment as_billing()
 expect '^hello$'
 @fail deployment topic create forbidden
-@run deployment bootstrap.enabled: false
 expect TOPIC_AUTHORIZATION_FAILED
+@run deployment bootstrap.enabled: false
 
 # Upgrade. The rolling restart also enables delegation tokens.
 for n in 1 2 3; do echo 'delegation.token.secret.key: example' >> node-$n/troupe.yaml; done

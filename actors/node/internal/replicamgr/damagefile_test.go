@@ -133,8 +133,10 @@ func TestDamageAfterRecoveredEntryIsNotForgotten(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	if n.runRound() || n.runRound() {
-		t.Fatal("the repair ended with damaged entries")
+	for range 2 {
+		if n.runRound() {
+			t.Fatal("the repair ended with damaged entries")
+		}
 	}
 	n.requireFaults(t, entryRange{First: 13, Last: 14})
 }
