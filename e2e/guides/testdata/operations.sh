@@ -92,6 +92,9 @@ expect bills-
 @run security tls user alice
 expect User:CN=alice
 @run security acl create --deny
+await_metadata
+@run security acl list --deny
+expect deny
 expect User:CN=alice
 @run security /metrics | grep
 expect troupe_certificate_not_after_seconds
